@@ -97,7 +97,7 @@ import { datedOptionsAtCall } from "./keys/lifetime.ts";
 import { listingOf, type Listing } from "./keys/listing.ts";
 import { jsonOf } from "./requests/reply.ts";
 import { requestAtCall, wellFormed } from "./requests/request-parts.ts";
-import type { Selection } from "./values/selection.ts";
+import type { DeletionSelection, Selection } from "./values/selection.ts";
 import type { Duration } from "./values/time.ts";
 import { valueAtCall, valueCopyOf } from "./values/value-bytes.ts";
 import { textOfKey } from "./keys/call-order.ts";
@@ -197,7 +197,7 @@ export type {
   SeriesTime,
 } from "./series/series.ts";
 export type { Token } from "./requests/token.ts";
-export type { Selection } from "./values/selection.ts";
+export type { DeletionSelection, Selection } from "./values/selection.ts";
 export type { ShardLayout } from "./wire/shard-key.ts";
 export type { Duration } from "./values/time.ts";
 export type { Condition, Operation, OperationResult, Transaction } from "./keys/transaction.ts";
@@ -505,10 +505,10 @@ export class Client {
   /**
    * Deletes all keys of a range. If there are more than 10,000, the call rejects and deletes nothing, unless
    * it has a `limit`. Over several shards, this holds for each one, and an error has `parts`. With the options of a
-   * listing, it deletes only the keys that `list` shows.
+   * listing, it deletes only the keys that `list` shows. An empty prefix is rejected: `{ all: true }` deletes all keys.
    */
   async deleteRange(
-    selection: Selection,
+    selection: DeletionSelection,
     options: DeleteRangeOptions = {},
   ): Promise<{ readonly deleted: number; readonly revision: number }> {
     checkSelection(selection, "not_applied");

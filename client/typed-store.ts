@@ -32,7 +32,8 @@ import { checkOptions } from "./requests/option-checks.ts";
 import { optionsAtCall } from "./requests/options.ts";
 import { wellFormed } from "./requests/request-parts.ts";
 import { TypedValues } from "./typed-values.ts";
-import type { Selection } from "./values/selection.ts";
+import type { DeletionSelection, Selection } from "./values/selection.ts";
+import { isBounded } from "./wire/key-order.ts";
 import type { Duration } from "./values/time.ts";
 import type { Transaction } from "./keys/transaction.ts";
 import { stoppable } from "./watch/stoppable.ts";
@@ -222,11 +223,11 @@ export class TypedStore<T> {
 
   /** Without arguments, it deletes all keys of the store. A selection that is `undefined` is rejected. */
   async deleteRange(
-    ...given: [] | [selection: Selection, options?: DeleteRangeOptions | undefined]
+    ...given: [] | [selection: DeletionSelection, options?: DeleteRangeOptions | undefined]
   ): Deleted {
-    const [selection, options] = given.length === 0 ? [{}] : given;
+    const [selection, options] = given.length === 0 ? [{ all: true }] : given;
     checkOptions("the selection of deleteRange", selection);
-    return this.#client.deleteRange(this.#listed(selection), options);
+    return this.#client.deleteRange(this.#listed(this.#deleted(selection)), options);
   }
 
   watch(
@@ -301,7 +302,8 @@ export class TypedStore<T> {
       },
       operation: (operation) => {
         if (!("key" in operation)) {
-          return { ...operation, ...this.#within(operation) };
+          const range = operation.op === "deleteRange" ? this.#deleted(operation) : operation;
+          return { ...range, ...this.#within(range) };
         }
         const key = this.#keyOf(operation.key);
         if (operation.op !== "put") return { ...operation, key };
@@ -319,6 +321,12 @@ export class TypedStore<T> {
   #selected(method: Parameters<typeof checkOptions>[0], options: Selection): Selection {
     checkOptions(method, options);
     return this.#within(options);
+  }
+
+  /** In a store with a prefix, `all` selects only the keys with that prefix. */
+  #deleted<Given extends DeletionSelection>(given: Given): Given {
+    const isOwnPrefix = given.all === true && this.#prefix !== "" && !isBounded(given);
+    return isOwnPrefix ? { ...optionsAtCall(given), all: false } : given;
   }
 
   /** The options of a listing, with whole keys. */

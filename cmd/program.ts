@@ -21,7 +21,7 @@ import { cac } from "cac";
 import { readClientCertificates } from "../node/config/client-certificates.ts";
 import { readClientToken, reloadedToken } from "../node/config/client-token.ts";
 import { mayBeSecret } from "../node/process/private-file.ts";
-import { ignoreProxies, misspellingWarnings } from "../node/config/environment.ts";
+import { ignoreProxies, rejectMisspellings } from "../node/config/environment.ts";
 import {
   camelCase,
   flagUsage,
@@ -38,16 +38,10 @@ import { type LogFormat, printMessage } from "../node/process/log.ts";
 import { printStderr, write } from "../node/process/output.ts";
 import { versionLine } from "../node/process/version.ts";
 import { equivalentLines, flagAdvice, nearestCommand } from "../repl/parse/misspellings.ts";
-import { switchWordWarning } from "../repl/parse/switch-words.ts";
 import { onSqliteFallback } from "../storage/sqlite/open.ts";
 import { onUnflushedSync } from "../storage/disk/file-sync.ts";
-import {
-  knownFlagsOf,
-  requireUtf8,
-  readArguments,
-  type LiteralArguments,
-} from "./command-line/arguments.ts";
-import { idleSettings } from "./command-line/idle-settings.ts";
+import { knownFlagsOf, requireUtf8, LiteralArguments } from "./command-line/arguments.ts";
+import { idleSettings, rejectIdleVariables } from "./command-line/idle-settings.ts";
 import {
   commonFlags,
   offeredFlags,
@@ -70,7 +64,6 @@ const warn = (text: string): void =>
 function flagsIn(options: Options, table: FlagTable, literal: LiteralArguments): FlagValues {
   const flags: Record<string, string | true> = {};
   for (const [name, { value }] of Object.entries(table)) {
-    if (literal.isOff(name)) continue;
     const found = options[camelCase(name)];
     if (found !== undefined) flags[name] = value === undefined ? true : literal.text(found);
     // `cac` reports `--no-repl` as `repl: false`.
@@ -79,7 +72,7 @@ function flagsIn(options: Options, table: FlagTable, literal: LiteralArguments):
   return flags;
 }
 
-function run(command: Subcommand, given: Invocation, literal: LiteralArguments): Promise<unknown> {
+function run(command: Subcommand, given: Invocation): Promise<unknown> {
   const text = (flag: string): string | undefined => given.flags[flag]?.toString();
   onSqliteFallback(warn);
   if (command.startsNodes) {
@@ -87,10 +80,10 @@ function run(command: Subcommand, given: Invocation, literal: LiteralArguments):
     const format = new NodeSettings(given.flags, process.env).text("log-format");
     endFormat = format === "json" ? "json" : "text";
   } else {
-    misspellingWarnings(process.env, Object.keys(command.flags).map(variableOf)).forEach(warn);
     onUnflushedSync(warn);
   }
-  for (const each of literal.switchWords) warn(switchWordWarning(each, literal.switchWordRole));
+  rejectIdleVariables(command, given, process.env);
+  rejectMisspellings(process.env, { except: Object.keys(command.flags).map(variableOf) });
   if (command.asksNodes?.(given.words) ?? (command.startsNodes || "endpoints" in command.flags)) {
     useCertificates(readClientCertificates(text, warn));
     useAccessToken(reloadedToken(text("token-file"), readClientToken(text("token-file")), warn));
@@ -112,11 +105,7 @@ function build(literal: LiteralArguments): ReturnType<typeof cac> {
       // `cac` passes the words of `[...words]` as one list.
       const known = found.flat().filter((word) => word !== undefined);
       const words = known.map((word) => literal.text(word));
-      return run(
-        command,
-        { words, wordsBehind: literal.wordsBehind, flags, commands, warn },
-        literal,
-      );
+      return run(command, { words, wordsBehind: literal.wordsBehind, flags, commands, warn });
     });
   }
   for (const [name, flag] of Object.entries(commonFlags))
@@ -181,10 +170,9 @@ async function main(words: readonly string[]): Promise<void> {
   // Another flag may be wrong, and the error must already have this format.
   if (/ --?log-format[= ]json(?: |$)/.test(` ${words.join(" ")}`)) endFormat = "json";
   requireUtf8(words, commandLine());
-  const literal = readArguments(
+  const literal = new LiteralArguments(
     words,
     knownFlagsOf([...commands.values()].map(offeredFlags)),
-    commands,
   );
   const cli = build(literal);
   try {

@@ -1,7 +1,7 @@
 /** Reads the options of a node as the command line reads its flags. */
 
 import { parseArgs } from "node:util";
-import { unknownVariables } from "./config/environment.ts";
+import { nodeVariables, rejectMisspellings, unknownVariables } from "./config/environment.ts";
 import { camelCase } from "./config/flag.ts";
 import { nodeConfig, type NodeConfig } from "./config/node-config.ts";
 import {
@@ -102,7 +102,10 @@ function checkObserver(observe: NodeObserver): void {
 /** For a program that takes the flags and environment variables of `kv --nodeid`, beside its `own` flags. */
 export function setupOfCommandLine(own?: ProgramFlags): NodeSetup {
   return {
-    config: () => nodeConfig(flagsIn(process.argv.slice(2), own), { ...process.env, ...noPrompt }),
+    config: () => {
+      rejectMisspellings(process.env, { among: nodeVariables });
+      return nodeConfig(flagsIn(process.argv.slice(2), own), { ...process.env, ...noPrompt });
+    },
     hasHttp: true,
     print: printStderr,
     warnings: unknownVariables(process.env).map(({ warning }) => warning),

@@ -53,7 +53,10 @@ export class LineExecutor {
   /** The answer to a line that cannot be read. A transaction is discarded, because it would lack that line. */
   refuse(problem: Problem): ExecutedLine {
     this.drop();
-    return refusedLine(problem, this.#settings.mode);
+    return {
+      ...refusedLine(problem, this.#settings.mode),
+      endsScript: this.#settings.stopsAtError,
+    };
   }
 
   /** Call it after the last line. It executes an incomplete transaction. */
@@ -67,8 +70,9 @@ export class LineExecutor {
     const clock = this.#monotonicMs === undefined ? {} : { monotonicMs: this.#monotonicMs };
     const state = { settings: this.#settings, keyspace: this.keyspace };
     const executed = await executeLine(this.#store, text, { ...options, ...clock, ...state });
-    const isFailedUse = executed.failure !== undefined && hasUse.test(text);
-    return isFailedUse ? { ...executed, isFailedUse } : executed;
+    if (executed.failure === undefined) return executed;
+    // The lines after a `use` were written for another keyspace, so even `.bail off` does not execute them.
+    return { ...executed, endsScript: this.#settings.stopsAtError || hasUse.test(text) };
   }
 }
 

@@ -164,7 +164,7 @@ class TerminalRunner {
   }
 
   async #run(line: string, signal: AbortSignal): Promise<void> {
-    const { text, exit, warning, isFailedUse } = await this.#executor.execute(line, {
+    const { text, exit, warning, endsScript } = await this.#executor.execute(line, {
       signal,
       columns: this.terminal.columns,
       print: (shown) => {
@@ -174,7 +174,7 @@ class TerminalRunner {
     });
     if (warning !== undefined) this.terminal.printAbove(warning);
     if (text !== null) this.terminal.printAbove(text);
-    if (isFailedUse === true) this.#discardWaiting();
+    if (endsScript === true) this.#discardWaiting();
     await this.terminal.drained();
     this.#running = null;
     if (exit) this.#end();
@@ -212,9 +212,8 @@ const notText: Problem = {
 };
 
 /**
- * Executes the lines of the input as commands and prints the answers, without a prompt. After an error,
- * the next line is executed. Returns "exit" after the command `exit`, and "end" at the end of the input,
- * or after a `use` that has failed.
+ * Executes the lines of the input as commands and prints the answers, without a prompt. Returns "exit"
+ * after the command `exit`, and "end" at the end of the input, or after a line that has failed (see `.bail`).
  * The last line needs no newline. Values are escaped as on a terminal, so each takes one line. If the
  * reader of the output is gone, the remaining lines are still executed.
  */
@@ -231,8 +230,8 @@ export async function runPipe(options: RunPipeOptions): Promise<"exit" | "end"> 
     if (failure !== undefined) options.onFailure?.(failure);
     if (warning !== undefined) await warn(warning);
     if (text !== null) await (isErrorText ? errors : printer).print(text);
-    if (executed.isFailedUse !== true) return executed.exit ? "exit" : null;
-    await warn("no further line is executed, because use has failed");
+    if (executed.endsScript !== true) return executed.exit ? "exit" : null;
+    await warn("no further line is executed, because this one has failed");
     return "end";
   };
   const run = async (line: Line) =>

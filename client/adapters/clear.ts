@@ -1,13 +1,16 @@
 /** Empties the storage of a library, which may have more keys than one request can delete. */
 
 import type { Client } from "../client.ts";
+import { everyKeyWith } from "../values/whole-deletion.ts";
 import { asOneWrite } from "../values/call-effect.ts";
 import { deletedKeysMax } from "../values/selection.ts";
 
 export const clearPrefix = (kv: Client, prefix: string): Promise<void> =>
   asOneWrite(async (effect) => {
     for (;;) {
-      const { deleted } = await effect.of(kv.deleteRange({ prefix }, { limit: deletedKeysMax }));
+      const { deleted } = await effect.of(
+        kv.deleteRange(everyKeyWith(prefix), { limit: deletedKeysMax }),
+      );
       if (deleted < deletedKeysMax) return;
     }
   });

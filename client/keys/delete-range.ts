@@ -19,9 +19,6 @@ import { badArgument, errorWith, KvError } from "../values/error.ts";
 import { deletedKeysMax, type Selection } from "../values/selection.ts";
 import { shardOfKey } from "../wire/shard-key.ts";
 
-const hasBound = ({ prefix, start, end }: Selection): boolean =>
-  (prefix ?? start ?? end) !== undefined;
-
 function deletionOf(selection: Selection, limit: number | undefined): RawRequest {
   const parameters = { ...selectionParameters(selection), limit: limit?.toString() };
   return { method: "DELETE", path: `/v1/kv${queryText(parameters, "not_applied")}` };
@@ -35,8 +32,7 @@ export async function deleteSelected(
 ): Promise<WholeWrite> {
   const bounds = selectionParameters(selection);
   const names = selectingNames.filter((name) => !(name in bounds) && isSet(selection[name]));
-  // The nodes reject a selection without a bound.
-  if (names.length === 0 || !hasBound(bounds)) return deleteInBounds(port, bounds, options);
+  if (names.length === 0) return deleteInBounds(port, bounds, options);
   const limit = Math.min(...[selection.limit, options.limit].filter(isSet).map(Number));
   const hasLimit = limit !== Infinity;
   const needsListing = (name: string): boolean => {

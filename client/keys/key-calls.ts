@@ -10,6 +10,7 @@
 import { additionUse, CallOrder, textOfKey, type Use } from "./call-order.ts";
 import { contentTypeAsHeader, type Written } from "./batch.ts";
 import { deleteSelected } from "./delete-range.ts";
+import { withBounds } from "../values/whole-deletion.ts";
 import { isDotKey } from "./dot-keys.ts";
 import { KeyedWrites } from "./keyed-writes.ts";
 import { pagesOf, type ListSource, type Page, type PageOptions } from "./listing.ts";
@@ -76,7 +77,7 @@ import { entryOfJson, isJsonRow, type Entry, type JsonEntry } from "../values/en
 import { badArgument } from "../values/error.ts";
 import { storable, type GivenValue } from "../values/forms.ts";
 import type { Integer } from "../values/integer.ts";
-import type { Selection } from "../values/selection.ts";
+import type { DeletionSelection, Selection } from "../values/selection.ts";
 import type { Duration } from "../values/time.ts";
 import { valueCopyOf } from "../values/value-bytes.ts";
 import type { RequestPort } from "../requests/port.ts";
@@ -285,7 +286,10 @@ export class KeyCalls {
 
   txn<V, E>(view: TransactionView<V, E>): Transaction<[], [], false, V, E> {
     const { keyspace, origin } = this.#port;
-    const operation: typeof view.operation = (given) => view.operation(checkedOperation(given));
+    const operation: typeof view.operation = (given) => {
+      const placed = view.operation(checkedOperation(given));
+      return placed.op === "deleteRange" ? withBounds(placed) : placed;
+    };
     return new Transaction(
       (json, given) => {
         const options = optionsAtCall(checkOptions("commit", given));
@@ -331,9 +335,10 @@ export class KeyCalls {
   }
 
   deleteRange(
-    selection: ListOptions,
+    given: ListOptions & DeletionSelection,
     options: DeleteRangeOptions,
   ): Promise<{ readonly deleted: number; readonly revision: number }> {
+    const selection = withBounds(given);
     const port = { ...this.#port, txn: this.#writes.updates.txn };
     const send = () => deleteSelected(port, selection, options);
     return this.#onRange(selection, "write", options, send);

@@ -37,7 +37,7 @@ import { isObjectValue, jsonBytesOf, storable, type GivenValue } from "../values
 import { integerOf, type Integer } from "../values/integer.ts";
 import { valueCopyOf } from "../values/value-bytes.ts";
 import { ttlText } from "../requests/request-parts.ts";
-import type { Selection } from "../values/selection.ts";
+import type { DeletionSelection, Selection } from "../values/selection.ts";
 import type { Duration } from "../values/time.ts";
 import type { WriteCallOptions } from "../requests/options.ts";
 
@@ -65,7 +65,8 @@ export type Operation<V = Value> =
       readonly lease?: number;
     }
   | { readonly op: "get" | "delete"; readonly key: string }
-  | ({ readonly op: "range" | "deleteRange"; readonly limit?: number } & Selection)
+  | ({ readonly op: "range"; readonly limit?: number } & Selection)
+  | ({ readonly op: "deleteRange"; readonly limit?: number } & DeletionSelection)
   | {
       readonly op: "incr";
       readonly key: string;

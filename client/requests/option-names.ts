@@ -99,10 +99,13 @@ const narrowingNames = without(namesIn(listings), [...read, "oneInstant", "rever
 export const checkedMethods = {
   ...listings,
 
-  "the selection of deleteRange": deletesRange(selectingNames),
+  "the selection of deleteRange": deletesRange([...selectingNames, "all"]),
   deleteRange: deletesRange([...write, "limit"]),
-  "the operation deleteRange": deletesRange(["op", ...range, "limit"]),
-  "the selection of series.delete": deletesRange(["prefix"], [...timesOfSeries, ...narrowingNames]),
+  "the operation deleteRange": deletesRange(["op", ...range, "limit", "all"]),
+  "the selection of series.delete": deletesRange(
+    ["prefix", "all"],
+    [...timesOfSeries, ...narrowingNames],
+  ),
   "series.delete": deletesRange(write, [...timesOfSeries, ...narrowingNames]),
   "objects.delete": deletesRange(call),
 

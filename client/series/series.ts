@@ -3,6 +3,8 @@
  * sums the values up and sends one request in a second (`summing.ts`). `get` returns them in buckets.
  */
 
+import { deletesAll } from "../values/whole-deletion.ts";
+import type { DeletionSelection } from "../values/selection.ts";
 import { itemListing, type ItemListing } from "../requests/item-listing.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { optionsAtCall, type RecencyOptions, type RequestOptions } from "../requests/options.ts";
@@ -126,16 +128,28 @@ export class Series {
     } while (cursor !== undefined);
   }
 
-  /** Deletes a series, or all series whose names begin with a prefix. */
+  /** Deletes a series, or all series whose names begin with a prefix. An empty prefix is rejected: `{ all: true }` deletes all series. */
   async delete(
-    choice: string | { readonly prefix: string },
+    choice: string | { readonly prefix: string } | { readonly all: true },
     options: RequestOptions = {},
   ): Promise<{ readonly deleted: number; readonly revision: number }> {
     options = checkOptions("series.delete", options);
-    if (typeof choice !== "string") checkOptions("the selection of series.delete", choice);
-    const parameters = typeof choice === "string" ? { name: choice } : { prefix: choice.prefix };
-    const call = { method: "DELETE", path: path + queryText(parameters, "not_applied") } as const;
-    return writeOnShards(this.#port, call, optionsAtCall(options));
+    const asked = optionsAtCall(options);
+    const send = (parameters: Readonly<Record<string, string | undefined>>) => {
+      const call = { method: "DELETE", path: path + queryText(parameters, "not_applied") } as const;
+      return writeOnShards(this.#port, call, asked);
+    };
+    if (typeof choice === "string") return send({ name: choice });
+    const { prefix, all }: DeletionSelection = checkOptions(
+      "the selection of series.delete",
+      choice,
+    );
+    if (!deletesAll(all, Boolean(prefix))) return send({ prefix });
+    return send({ all: "true" }).catch((error: unknown) => {
+      // A node of 1.4.0 does not know `all`.
+      if (KvError.is(error, "bad_request") && error.field === "all") return send({ prefix: "" });
+      throw error;
+    });
   }
 
   /** How long all series keep the buckets of each level. */

@@ -14,6 +14,12 @@ export interface Selection {
   readonly end?: string | undefined;
 }
 
+/** A deletion needs a bound that is not empty, or `all`. */
+export interface DeletionSelection extends Selection {
+  /** Selects all keys. It cannot be combined with a bound. */
+  readonly all?: boolean | undefined;
+}
+
 export function isSelected(key: string, { prefix = "", start, end }: Selection): boolean {
   if (!key.startsWith(prefix)) return false;
   const isAfterStart = typeof start !== "string" || compareAsNodes(key, start) >= 0;

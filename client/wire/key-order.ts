@@ -27,3 +27,18 @@ export function textAfterPrefix(prefix: string): string | undefined {
   const next = last === 0xd7ff ? 0xe000 : last + 1;
   return points.join("") + String.fromCodePoint(next);
 }
+
+/** The smallest key that a user can have, because keys do not contain NUL. */
+export const firstKey = "\u0001";
+
+/** The parts of a selection that limit its keys. */
+export interface KeyBounds {
+  readonly prefix?: string | undefined;
+  readonly start?: string | undefined;
+  readonly end?: string | undefined;
+  readonly after?: unknown;
+}
+
+/** False if all bounds are empty or missing, so that every key matches. */
+export const isBounded = ({ prefix, start, end, after }: KeyBounds): boolean =>
+  Boolean(prefix || start || after) || end !== undefined;

@@ -61,8 +61,6 @@ export const certCommand = subcommand({
     "kv cert ca --out kv-ca\n" +
     "  kv cert node --ca kv-ca --host 10.0.0.1,kv-1.example.org,localhost --out tls\n" +
     "  kv cert show tls/cert.pem",
-  acceptsWords: ([action = "", ...files]) =>
-    Object.hasOwn(certActions, action) && files.length <= (action === "show" ? 1 : 0),
   run: ({ words, flags: { out, ca, host, force } }) =>
     report(runCert(words, { out, ca, host, isForced: force === true })),
 });

@@ -7,12 +7,7 @@
 import { UsageError } from "../../node/process/exit.ts";
 import { textIfUtf8 } from "../../server/store/format/json-row.ts";
 import type { FlagTable, FlagValues } from "../../node/config/flag.ts";
-import {
-  isSwitchWord,
-  type SwitchWord,
-  type SwitchWordRole,
-} from "../../repl/parse/switch-words.ts";
-import type { Subcommands } from "./subcommand.ts";
+import { switchWordProblem } from "../../repl/parse/switch-words.ts";
 
 /** The names of all flags, without dashes. */
 export interface KnownFlags {
@@ -52,51 +47,35 @@ export class LiteralArguments {
   readonly argv: string[] = [];
   /** The number of words after `--`; null if there is no `--`. */
   readonly wordsBehind: number | null = null;
-  /** The name of the command and its arguments. */
-  readonly plainWords: string[] = [];
-  /** Each `true` or `false` that directly follows a switch. */
-  readonly switchWords: SwitchWord[] = [];
-  readonly switchWordRole: SwitchWordRole;
   readonly #flags: KnownFlags;
   readonly #values: string[] = [];
   /** Flags without a value. They come last, because `cac` takes the word after `--dry-run` for its value. */
   readonly #bare = new Set<string>();
-  /** Switches with the value `false`. `cac` gets them too, so that it rejects a switch of another command. */
-  readonly #off = new Set<string>();
   /** The place of the value of each flag. */
   readonly #seen = new Map<string, number>();
 
-  constructor(words: readonly string[], flags: KnownFlags, role: SwitchWordRole = "argument") {
+  constructor(words: readonly string[], flags: KnownFlags) {
     this.words = words;
-    this.switchWordRole = role;
     this.#flags = flags;
     for (let i = 0; i < words.length; i++) {
       const word = words[i] ?? "";
       if (word === "--") {
         this.wordsBehind = words.length - i - 1;
         for (const rest of words.slice(i + 1)) this.argv.push(this.#hide(rest));
-        this.plainWords.push(...words.slice(i + 1));
         break;
       }
-      if (plainWord.test(word)) {
-        this.argv.push(this.#hide(word, word));
-        this.plainWords.push(word);
-      } else i += this.#takeFlag(word, words[i + 1]);
+      if (plainWord.test(word)) this.argv.push(this.#hide(word, word));
+      else i += this.#takeFlag(word, words[i + 1]);
     }
     for (const name of this.#bare) this.argv.push(`--${name}`);
   }
 
   /** All given flags, whichever command has them. */
   get flags(): FlagValues {
-    const switches = [...this.#bare].filter((name) => !this.isOff(name));
     return Object.fromEntries([
-      ...switches.map((name) => [name, true] as const),
+      ...[...this.#bare].map((name) => [name, true] as const),
       ...[...this.#seen].map(([name, at]) => [name, this.#values[at] ?? ""] as const),
     ]);
-  }
-
-  isOff(name: string): boolean {
-    return this.#off.has(name);
   }
 
   /** The name of a flag as it was typed, and the text after it. A long flag may have one dash, as in Go. */
@@ -119,7 +98,10 @@ export class LiteralArguments {
     const { name, attached } = this.#partsOf(word);
     if (name !== undefined && this.#flags.bare.has(name)) {
       if (attached !== undefined) throw new UsageError(`${word}: --${name} takes no value`);
-      return this.#takeSwitch(name, next);
+      const problem = switchWordProblem(name, next);
+      if (problem !== null) throw new UsageError(problem.join("; "));
+      this.#bare.add(name);
+      return 0;
     }
     if (name === undefined || !this.#flags.values.has(name)) {
       const shown = word.split("=")[0] ?? word;
@@ -140,17 +122,6 @@ export class LiteralArguments {
     this.#seen.set(name, this.#values.length);
     this.argv.push(`--${name}=${this.#hide(value)}`);
     return attached === undefined ? 1 : 0;
-  }
-
-  /** Returns the number of following words that belong to the switch: 0 or 1. */
-  #takeSwitch(name: string, next: string | undefined): number {
-    this.#bare.add(name);
-    this.#off.delete(name);
-    if (!isSwitchWord(next)) return 0;
-    this.switchWords.push({ flag: name, word: next });
-    if (this.switchWordRole === "argument") return 0;
-    if (next === "false") this.#off.add(name);
-    return 1;
   }
 
   /** The text that a placeholder stands for. Other values are returned unchanged. */
@@ -203,25 +174,4 @@ function splitAtNul(bytes: Uint8Array): Uint8Array[] {
     start = end < 0 ? bytes.length : end + 1;
   }
   return parts;
-}
-
-/** Decides for a command line whether `true` and `false` after a switch are arguments or values (`repl/parse/switch-words.ts`). */
-export function readArguments(
-  words: readonly string[],
-  flags: KnownFlags,
-  commands: Subcommands,
-): LiteralArguments {
-  const literal = new LiteralArguments(words, flags, "argument");
-  if (literal.switchWords.length === 0 || hasValidWords(literal, commands)) return literal;
-  return new LiteralArguments(words, flags, "value");
-}
-
-function hasValidWords({ plainWords, flags }: LiteralArguments, commands: Subcommands): boolean {
-  const [name = "", ...words] = plainWords;
-  const command = commands.get(name);
-  // The start of a node has no name and no arguments.
-  if (command === undefined) return false;
-  if (command.acceptsWords !== undefined) return command.acceptsWords(words, flags);
-  const names = command.usage.split(" ").slice(1);
-  return words.length <= names.length || command.usage.includes("...");
 }

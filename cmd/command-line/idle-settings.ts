@@ -1,11 +1,45 @@
-/** Finds flags and variables that are valid, but have no effect where they are given. Scripts may have them, so they are no errors. */
+/** Finds flags and variables that are valid, but have no effect where they are given. */
 
 import { endpointsOf } from "../../node/config/endpoints.ts";
-import { isKnownVariable } from "../../node/config/environment.ts";
+import { unknownNames } from "../../node/config/environment.ts";
 import { variableOf, type Environment } from "../../node/config/flag.ts";
+import { UsageError } from "../../node/process/exit.ts";
 import type { Invocation, Subcommand } from "./subcommand.ts";
 
-/** One warning for each setting without an effect. */
+const withoutUnderscores = (name: string): string => name.replaceAll("_", "");
+
+/** The keys of other products' APIs are no keys of an archive. */
+const namesArchiveKey = (name: string): boolean =>
+  /KEY(?!SPACE)|ENCRYPT|PASSPHRASE/.test(name) && !/_(?:API|ACCESS|S3)_/.test(name);
+
+/** Throws a `UsageError` for a variable that seems to change what the command does, but that kv does not read. */
+export function rejectIdleVariables(
+  { usage, flags }: Subcommand,
+  given: Invocation,
+  environment: Environment,
+): void {
+  const missing = Object.keys(flags).filter((flag) => given.flags[flag] === undefined);
+  const isPlainArchiver =
+    usage.startsWith("archive ") &&
+    given.words[0] === "run" &&
+    missing.includes("key-file") &&
+    environment["KV_KEY_FILE"] === undefined;
+  for (const name of unknownNames(environment)) {
+    if (environment[name] === "") continue;
+    if (isPlainArchiver && namesArchiveKey(name)) {
+      const advice = "use KV_KEY_FILE, or unset it";
+      throw new UsageError(`unknown variable ${name} would not encrypt the archive; ${advice}`);
+    }
+    const flag = missing.find(
+      (each) => withoutUnderscores(variableOf(each)) === withoutUnderscores(name),
+    );
+    // A misspelling of a variable that kv reads has its own message.
+    if (flag !== undefined && unknownNames({ [variableOf(flag)]: "" }).length > 0)
+      throw new UsageError(`kv does not read ${name}; use --${flag}, or unset the variable`);
+  }
+}
+
+/** One warning for each harmless setting without an effect. */
 export function idleSettings(
   { usage, flags, startsNodes }: Subcommand,
   given: Invocation,
@@ -27,11 +61,8 @@ export function idleSettings(
       idle("KV_NODEID", "; kv cluster starts all nodes");
     return warnings;
   }
-  for (const flag of Object.keys(flags)) {
-    const variable = variableOf(flag);
-    if (isSet(variable) && !isKnownVariable(variable) && !isGiven(flag))
-      idle(variable, `; use --${flag}`);
-  }
+  if ((name === "backup" || name === "export") && isSet("KV_KEY_FILE"))
+    idle("KV_KEY_FILE", `; the output of kv ${name} is not encrypted`);
   if (!("endpoints" in flags)) return warnings;
   if (isSet("KV_TOKEN") && isSet("KV_TOKEN_FILE") && !isGiven("token-file"))
     idle("KV_TOKEN", " beside KV_TOKEN_FILE");

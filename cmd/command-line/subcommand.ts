@@ -33,8 +33,6 @@ export interface Subcommand<Flags = FlagTable> {
   readonly startsNodes?: true;
   /** Whether the command needs the token and the certificates of a client. Default: if it has `--endpoints`, or starts nodes. */
   asksNodes?(words: readonly string[]): boolean;
-  /** Whether the command can take these arguments (`readArguments`). Default: if `usage` has room for them. */
-  acceptsWords?(words: readonly string[], flags: FlagValues): boolean;
   /** Throws a `UsageError` or a `StartError`, or ends the process with its exit code. */
   run(given: Invocation<Flags>): Promise<unknown>;
 }

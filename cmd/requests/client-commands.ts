@@ -9,27 +9,20 @@
 import { nameOfDefault } from "../../client/keyspaces/keyspace-name.ts";
 import type { FlagTable, FlagValues } from "../../node/config/flag.ts";
 import type { Invocation, Subcommand } from "../command-line/subcommand.ts";
-import { parseWords } from "../../repl/parse/parser.ts";
 import { usageOf } from "../../repl/parse/usage.ts";
 import { declared } from "../../server/app/operations.ts";
 import { runsInKeyspace, type Family } from "../../server/api/operations/command.ts";
 import { existsSync, writeFileSync } from "node:fs";
 import type { Failure, WriteOutcome } from "../../server/store/failure.ts";
 import type { EnterValues } from "../../server/features/leases/entering.ts";
-import { deletesByEmptyPrefix, type DeclaredQuestion } from "../../repl/parse/declared-words.ts";
+import type { DeclaredQuestion } from "../../repl/parse/declared-words.ts";
 import type { GivenFlags } from "../../repl/parse/word-arguments.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { jsonLine, renderLine } from "../../server/store/format/terminal-text.ts";
 import { ask } from "../../repl/execute/execute.ts";
 import { type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderReplyData, renderReply } from "../../repl/render/reply-text.ts";
-import {
-  UsageError,
-  exitCodeOf,
-  exitCodes,
-  StartError,
-  type ExitCode,
-} from "../../node/process/exit.ts";
+import { UsageError, exitCodeOf, exitCodes, type ExitCode } from "../../node/process/exit.ts";
 import { masterTokenIn, safeForSecrets, withSecretAdvice } from "../command-line/master-token.ts";
 import { useAccessToken } from "../../node/outbound/access-token.ts";
 import {
@@ -46,6 +39,7 @@ import { uncompacted } from "./compaction.ts";
 import { cutCommand, givenCommand } from "./given-command.ts";
 import type { TakeValues } from "./hold.ts";
 import { runList } from "./listing.ts";
+import { askWithRetryKey } from "./retry-key.ts";
 import { ReadProgress } from "../remote/read-progress.ts";
 import { withHistoryCost } from "../remote/node-disks.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
@@ -126,7 +120,6 @@ function requestCommand(family: Family): Subcommand {
     flags: { ...shellFlags[name], ...flags, ...(isData ? keyspaceFlags : {}), ...clientFlags },
     actions,
     footer: aboutRequests,
-    acceptsWords: (words, given) => parseWords(name, words, promptFlagsIn(given, name)).ok,
     run: (given) => runClientCommand(name, given, isData),
   };
 }
@@ -166,7 +159,6 @@ async function runClientCommand(
   if (name === "compact") process.exit(await compactEach({ endpoints, keyspace }, command, mode));
   if (held !== null)
     return hold(command, held, { endpoints, keyspace, mode, flags: options.flags });
-  await confirmWholeDeletion(command, keyspace);
   const progress = new ReadProgress(mode);
   const store = new RemoteStore(endpoints, {
     keyspace,
@@ -256,7 +248,8 @@ function answerOf(
   if (command.command.hasProgress === true)
     return ask(store, command, untilInterrupted(), mode === "json" ? undefined : printStderr);
   const rows = command.command.listing?.(command.values);
-  return rows === undefined ? ask(store, command) : runList(store, rows, mode);
+  if (rows !== undefined) return runList(store, rows, mode);
+  return askWithRetryKey(command, (question) => ask(store, question));
 }
 
 /** Sends a request to every endpoint. The exit code is that of the last failure. */
@@ -344,33 +337,6 @@ function answerFor(
   if (mode === "text" && answer.bytes !== undefined && columns === null) return answer.bytes;
   const text = renderReplyData(mode, answer, columns);
   return text === null ? null : `${text}\n`;
-}
-
-/**
- * `kv delrange ""` deletes all keys, and so does `kv delrange "$PREFIX"` if the variable is not set. Scripts may rely on it,
- * so the command still deletes. But it asks first at a terminal, and prints a warning anywhere else.
- * Throws a `StartError` if the user does not agree.
- */
-async function confirmWholeDeletion(question: DeclaredQuestion, keyspace: string): Promise<void> {
-  if (!deletesByEmptyPrefix(question)) return;
-  const { limit } = question.values;
-  const fact = `an empty prefix selects all keys of the keyspace ${keyspace}`;
-  if (!process.stdin.isTTY || !process.stderr.isTTY) {
-    return printStderr(`kv: warning: ${fact}; if you mean that, use kv delrange --all`);
-  }
-  const which = typeof limit === "number" ? `the first ${limit}` : "them all";
-  const answer = await lineAfter(`kv: ${fact}. Delete ${which}? [y/N] `);
-  if (/^y(?:es)?$/i.test(answer.trim())) return;
-  const advice = "give a prefix, or use --all to delete all keys without this question";
-  throw new StartError(`nothing was deleted; ${advice}`, exitCodes.refused);
-}
-
-/** Empty if the input ends first. */
-async function lineAfter(question: string): Promise<string> {
-  const { createInterface } = await import("node:readline");
-  process.stderr.write(question);
-  for await (const line of createInterface({ input: process.stdin, terminal: false })) return line;
-  return "";
 }
 
 /**

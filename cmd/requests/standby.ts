@@ -72,8 +72,6 @@ export const standbyCommand = subcommand({
     Object.entries(standbyActions).map(([action, help]) => [action, { help }]),
   ),
   example: "kv standby promote --endpoints 10.9.0.1:8001",
-  acceptsWords: ([action = "show", ...rest]) =>
-    isAction(action) && rest.length <= wordsMaxOf(action),
   async run({ words, flags }) {
     const mode = parseMode(flags.output);
     const { json, text } = await answerTo(words, endpointsOf(flags.endpoints), {

@@ -1,8 +1,7 @@
 /** The declarations of `kv --nodeid N`, which `run-node.ts` runs, and of `kv cluster`, which `local-cluster.ts` runs. */
 
-import { misspellingWarnings } from "../../node/config/environment.ts";
-import { nodeConfig, type NodeConfig } from "../../node/config/node-config.ts";
-import { nodeFlagList, nodeFlags, type NodeFlagValues } from "../../node/config/node-flags.ts";
+import { nodeConfig } from "../../node/config/node-config.ts";
+import { nodeFlagList, nodeFlags } from "../../node/config/node-flags.ts";
 import { requireRuntime } from "../../node/process/version.ts";
 import { subcommand } from "../command-line/subcommand.ts";
 import { ignoresHangup } from "../process/signals.ts";
@@ -19,11 +18,11 @@ export const nodeCommand = subcommand({
     "Every flag with a value can also be set as an environment variable: --data-dir as KV_DATA_DIR.\n" +
     "kv COMMAND --help shows the flags of a command.",
   startsNodes: true,
-  async run({ flags, warn }) {
+  async run({ flags }) {
     requireRuntime();
     // Deno soon hides whether SIGHUP was ignored, so this comes before the node is loaded.
     ignoresHangup();
-    const config = configOf(flags, warn);
+    const config = nodeConfig(flags, process.env);
     const { runNode } = await import("./run-node.ts");
     return runNode(config);
   },
@@ -44,13 +43,3 @@ export const clusterCommand = subcommand({
     return runCluster(flags);
   },
 });
-
-function configOf(flags: NodeFlagValues, warn: (text: string) => void): NodeConfig {
-  try {
-    return nodeConfig(flags, process.env);
-  } catch (error) {
-    // A misspelled variable may be the cause.
-    misspellingWarnings(process.env).forEach(warn);
-    throw error;
-  }
-}

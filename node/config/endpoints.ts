@@ -50,8 +50,8 @@ export const dataTargetOf = (flags: {
 
 /** The keyspace of the flag, else of `KV_KEYSPACE`, else `default`. */
 export function keyspaceOf(flag: string | undefined): string {
-  // An empty flag is an error, because `--keyspace "$UNSET"` must not write into `default`. An empty variable counts as unset.
-  const name = flag ?? (process.env["KV_KEYSPACE"] || nameOfDefault);
+  // An empty name is an error, because `--keyspace "$UNSET"` must not write into `default`.
+  const name = flag ?? process.env["KV_KEYSPACE"] ?? nameOfDefault;
   const problem = keyspaceNameProblem(name);
   if (problem === null) return name;
   throw new UsageError(`${flag === undefined ? "KV_KEYSPACE" : "--keyspace"}: ${problem}`);

@@ -4,6 +4,7 @@ import { editDistance } from "../../server/store/format/edit-distance.ts";
 import { connectionFlags, keyspaceFlags } from "./endpoints.ts";
 import { variableOf, type Environment } from "./flag.ts";
 import { nodeFlags } from "./node-flags.ts";
+import { UsageError } from "../process/exit.ts";
 import { lifelineVariable, localTokenVariable } from "../process/input.ts";
 import { pipesVariable } from "../process/private-file.ts";
 
@@ -26,8 +27,12 @@ export function ignoreProxies(): void {
   process.env["no_proxy"] = "*";
 }
 
-const variables: readonly string[] = [
-  ...Object.keys({ ...nodeFlags, ...connectionFlags, ...keyspaceFlags }).map(variableOf),
+/** The variables that a node reads, also inside a program. A standby is a client of its source. */
+export const nodeVariables: readonly string[] = [
+  ...Object.keys(nodeFlags).map(variableOf),
+  ...Object.keys(connectionFlags)
+    .filter((flag) => flag !== "endpoints")
+    .map(variableOf),
   "KV_SECRET",
   "KV_TOKEN",
   "KV_WARM_UP",
@@ -35,6 +40,11 @@ const variables: readonly string[] = [
   "KV_METHOD_TIMEOUT",
   "KV_AFTER_METHOD_TIMEOUT",
   "KV_EXIT_IN_METHOD",
+];
+
+const variables: readonly string[] = [
+  ...nodeVariables,
+  ...Object.keys({ ...connectionFlags, ...keyspaceFlags }).map(variableOf),
   // The archiver reads these.
   "KV_KEY_FILE",
   "KV_S3_SSE",
@@ -51,51 +61,55 @@ const variables: readonly string[] = [
   "KV_JOB_ATTEMPT",
 ];
 
-export const isKnownVariable = (name: string): boolean => variables.includes(name);
-
 /** Kubernetes and Docker set such variables for a service whose name begins with "kv". */
 const serviceVariable =
   /_(?:SERVICE_(?:HOST|PORT)(?:_\w+)?|PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_\w+)?)?)$/;
+
+/** The variables that begin with `KV_` but have no meaning for kv. */
+export const unknownNames = (environment: Environment): string[] =>
+  Object.keys(environment).filter(
+    (name) => name.startsWith("KV_") && !variables.includes(name) && !serviceVariable.test(name),
+  );
 
 export interface UnknownVariable {
   readonly name: string;
   /** The line for the log. */
   readonly warning: string;
-  /** Whether it is similar to a variable of kv. */
-  readonly isMisspelled: boolean;
 }
 
-/** Variables that begin with `KV_` but have no meaning for kv. */
+/** The variables that a node reports as having no effect. They may belong to programs around kv. */
 export function unknownVariables(environment: Environment): UnknownVariable[] {
-  const names = Object.keys(environment).filter(
-    (name) => name.startsWith("KV_") && !isKnownVariable(name) && !serviceVariable.test(name),
-  );
-  const unknown = names.map((name) => {
-    const meant = nearestTo(name);
-    const advice = meant === null ? "kv --help lists the flags" : `did you mean ${meant}?`;
-    const warning = `unknown variable ${name} has no effect; ${advice}`;
-    return { name, warning, isMisspelled: meant !== null };
-  });
+  const unknown = unknownNames(environment).map((name) => ({
+    name,
+    warning: `unknown variable ${name} has no effect; kv --help lists the flags`,
+  }));
   if (/^[01]?$/.test(environment["KV_WARM_UP"] ?? "")) return unknown;
   const warning = "this value of KV_WARM_UP has no effect; use 0 or 1";
-  return [...unknown, { name: "KV_WARM_UP", warning, isMisspelled: false }];
+  return [...unknown, { name: "KV_WARM_UP", warning }];
 }
 
-/** Warns only of variables similar to those of kv. Others may belong to programs around kv. */
-export const misspellingWarnings = (
+/**
+ * Throws a `UsageError` if a variable resembles one of `among`, because its default would count in its place.
+ * The variables in `except` are not checked.
+ */
+export function rejectMisspellings(
   environment: Environment,
-  except: readonly string[] = [],
-): string[] =>
-  unknownVariables(environment)
-    .filter(({ name, isMisspelled }) => isMisspelled && !except.includes(name))
-    .map(({ warning }) => warning);
+  { among = variables, except = [] }: { among?: readonly string[]; except?: readonly string[] },
+): void {
+  for (const name of unknownNames(environment)) {
+    const meant = except.includes(name) ? null : nearestTo(name);
+    if (meant !== null && among.includes(meant))
+      throw new UsageError(`unknown variable ${name}; did you mean ${meant}? Correct or unset it`);
+  }
+}
 
-const misspellingsMax = 2;
+/** Two changes turn a short name into an unrelated one, such as `KV_TTL` into `KV_HTTP`. */
+const misspellingsMax = (name: string): number => (name.length <= 8 ? 1 : 2);
 
 function nearestTo(name: string): string | null {
   const distances = variables.map((known) => ({ known, distance: editDistance(name, known) }));
   const [nearest] = distances.sort((a, b) => a.distance - b.distance);
-  if (nearest !== undefined && nearest.distance <= misspellingsMax) return nearest.known;
+  if (nearest !== undefined && nearest.distance <= misspellingsMax(name)) return nearest.known;
   // Other tools have many names for this setting, and a wrong one leaves the archive without its key.
   return /^KV_S3_.*(?:KMS|SSE_KEY)/.test(name) ? "KV_S3_SSE_KMS_KEY_ID" : null;
 }

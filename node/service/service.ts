@@ -22,6 +22,7 @@
 
 import { checkOptions } from "../../client/requests/option-checks.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
+import { rejectMisspellings } from "../config/environment.ts";
 import { setupOfCommandLine, setupOfService } from "../flags.ts";
 import { prepareNode } from "../prepare-node.ts";
 import { exitCodes } from "../process/exit.ts";
@@ -112,6 +113,7 @@ export async function serve(kinds: readonly Kind[], options?: ServeOptions): Pro
   const { keyspace = defaultKeyspace, programFlags, ofNode } = separated(options);
   const help = ofNode === undefined ? askedHelp(programFlags) : null;
   if (help !== null) return report({ lines: help, code: exitCodes.done });
+  rejectMisspellings(process.env, { among: Object.values(methodVariables) });
   const settings = guardSettings(options ?? {}, process.env);
   const edition = options?.edition;
   const setup =

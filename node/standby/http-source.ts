@@ -45,7 +45,7 @@ const connectMs = 3_000;
 const notSource = "cannot be followed: its version of kv is too old, or it is another program";
 const oldSource = "offers no keyspaces to standbys; upgrade the nodes of the source";
 const weakToken =
-  "does not let this token follow; use one that may read all keys (kv token create NAME --backup, or --read '')";
+  "does not let this token follow; use one that may read all keys (kv token create NAME --backup, or --read-all)";
 /** A description of the source arrives within this time. */
 const answerMs = 10_000;
 

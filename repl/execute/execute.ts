@@ -15,7 +15,7 @@ import { renderFailure } from "../render/answers.ts";
 import { renderProblem, type Problem } from "../parse/words.ts";
 import { helpText } from "../parse/usage.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
-import { deletesByEmptyPrefix, type DeclaredQuestion } from "../parse/declared-words.ts";
+import type { DeclaredQuestion } from "../parse/declared-words.ts";
 import { parseLine, type ReplCommand } from "../parse/parser.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import { UsedKeyspace } from "./keyspace.ts";
@@ -33,13 +33,11 @@ export interface ExecutedLine {
   readonly failure?: Failure["code"];
   /** Whether `text` is an error for a person. With `.mode json`, an error is an answer like all others. */
   readonly isErrorText?: boolean;
-  /** The line was to change the keyspace, and has failed. The lines after it were written for another keyspace. */
-  readonly isFailedUse?: boolean;
+  /** The line has failed, and the lines after it must not be executed, because they may rely on it. */
+  readonly endsScript?: boolean;
   /** A line to print before `text`. */
   readonly warning?: string;
 }
-
-const emptyPrefixWarning = "an empty prefix selects all keys; if you mean that, use delrange --all";
 
 export async function executeLine(
   store: CommandStore,
@@ -50,8 +48,7 @@ export async function executeLine(
   if (!parsed.ok) return refusedLine(parsed, options.settings?.mode ?? "text");
   const { command } = parsed;
   if (command === null) return { text: null, exit: false };
-  const isWhole = command.name === "declared" && deletesByEmptyPrefix(command);
-  const warning = isWhole ? emptyPrefixWarning : parsed.warning;
+  const { warning } = parsed;
   const executed = await executeCommand(store, command, options);
   return warning === undefined ? executed : { ...executed, warning: `warning: ${warning}` };
 }
@@ -88,6 +85,9 @@ async function executeCommand(
     case ".timing":
       settings.showsTime = command.isOn ?? settings.showsTime;
       return print(`timing ${settings.showsTime ? "on" : "off"}`);
+    case ".bail":
+      settings.stopsAtError = command.isOn ?? settings.stopsAtError;
+      return print(`bail ${settings.stopsAtError ? "on" : "off"}`);
     case "declared": {
       const store = runsInKeyspace(command.family) ? keyspace.store : ofCluster;
       if (command.command.follow !== undefined) {

@@ -3,13 +3,18 @@
 import type { Mode } from "../../server/store/format/mode.ts";
 import type { UsedKeyspace } from "./keyspace.ts";
 
-/** The values of `.mode` and `.timing`. */
+/** The values of `.mode`, `.timing` and `.bail`. */
 export interface Settings {
   mode: Mode;
   showsTime: boolean;
+  stopsAtError: boolean;
 }
 
-export const defaultSettings = (): Settings => ({ mode: "text", showsTime: false });
+export const defaultSettings = (): Settings => ({
+  mode: "text",
+  showsTime: false,
+  stopsAtError: true,
+});
 
 export interface ExecuteOptions {
   /** Aborting it ends the wait. The answer then says that a write may still happen. */

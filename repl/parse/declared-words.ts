@@ -176,13 +176,3 @@ const invalid = (text: string, name: string, form: string): WordProblem => [
   `${renderKey(shorten(text))} is not a valid ${name}`,
   `use ${form}`,
 ];
-
-/**
- * `delrange ""` deletes all keys, and so does `delrange "$PREFIX"` in a script if the variable is not set.
- * Whether the command deletes from all keys, although it lacks `--all`.
- */
-export function deletesByEmptyPrefix({ command, values }: DeclaredQuestion): boolean {
-  const { all, prefix, start, end } = values;
-  const selectsAll = prefix === "" && start === undefined && end === undefined;
-  return command.name === "delrange" && selectsAll && all !== true;
-}

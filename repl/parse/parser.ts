@@ -12,6 +12,7 @@
 import { textIfUtf8 } from "../../server/store/format/json-row.ts";
 import { modes, type Mode } from "../../server/store/format/mode.ts";
 import { renderKey, renderLine, shorten } from "../../server/store/format/terminal-text.ts";
+import { parseWithUniqueNames } from "../../server/store/format/unique-names.ts";
 import {
   requestedTransactionOf,
   type RequestedTransaction,
@@ -39,7 +40,7 @@ export type ReplCommand =
   /** Null shows the current mode. */
   | { readonly name: ".mode"; readonly mode: Mode | null }
   /** Null shows the current setting. */
-  | { readonly name: ".timing"; readonly isOn: boolean | null }
+  | { readonly name: ".timing" | ".bail"; readonly isOn: boolean | null }
   | { readonly name: "exit" };
 
 /** `command` is null for a blank line or a comment. A `warning` says that a word may not mean what the user thinks. */
@@ -71,16 +72,8 @@ function parseCommandLine(line: string): Parsed {
   const slip = slipProblem(line, rest);
   if (slip !== null) return slip;
   if (name === "txn") return words.problem(Infinity, ["txn needs JSON", transactionExample]);
-  const parsed = parseWithWarning(words, slipWarning(line, rest));
-  if (parsed.ok || words.switchWarning === null) return parsed;
-  const withValues = WordArguments.of(line, name, rest, "value");
-  if (!(withValues instanceof WordArguments)) return withValues;
-  return parseWithWarning(withValues, slipWarning(line, rest));
-}
-
-function parseWithWarning(words: WordArguments, ofSlip: string | null): Parsed {
   const parsed = parseCommand(words);
-  const warning = ofSlip ?? words.flagWarning() ?? words.switchWarning;
+  const warning = slipWarning(line, rest) ?? words.flagWarning();
   return parsed.ok && warning !== null ? { ...parsed, warning } : parsed;
 }
 
@@ -96,7 +89,7 @@ export function parseWords(
 function parseCommand(words: WordArguments): Parsed {
   const { name, usage } = words;
   if (usage.family !== undefined) return parseDeclared(words, usage.family);
-  if (name === ".mode" || name === ".timing") return parseSetting(words, name);
+  if (name === ".mode" || name === ".timing" || name === ".bail") return parseSetting(words, name);
   if (name === "use") return withAtMost(words, 1, { name, keyspace: words.texts()[0] ?? null });
   return name === "help" ? parseHelp(words) : withAtMost(words, 0, { name: "exit" });
 }
@@ -119,7 +112,7 @@ function parseTransaction(line: string, text: string): Parsed {
   const length = endOfJson(text) ?? text.length;
   let json: unknown;
   try {
-    json = JSON.parse(text.slice(0, length));
+    json = parseWithUniqueNames(text.slice(0, length));
   } catch (error) {
     const detail = renderLine(error instanceof Error ? error.message : String(error));
     return problemAt(line, at, [`this is not JSON: ${detail}`, transactionExample]);
@@ -149,9 +142,9 @@ function parseHelp(words: WordArguments): Parsed {
   return withAtMost(words, 1, { name: "help", command });
 }
 
-function parseSetting(words: WordArguments, name: ".mode" | ".timing"): Parsed {
+function parseSetting(words: WordArguments, name: ".mode" | ".timing" | ".bail"): Parsed {
   const [word] = words.texts();
-  if (name === ".timing") {
+  if (name !== ".mode") {
     if (word !== undefined && word !== "on" && word !== "off") {
       return words.problem(0, [`unknown setting ${renderKey(shorten(word))}`, "use on or off"]);
     }
@@ -221,12 +214,15 @@ function slipProblem(line: string, words: readonly Word[]): Problem | null {
   const slipped = words.find(({ slip }) => slip?.isCertain === true);
   if (slipped === undefined) return null;
   // JSON with spaces may begin in an earlier word, and end in a later one.
-  const isJson = slipped.slip?.what === "quotes";
   const endOf = ({ start }: Word): number => start + (endOfJson(line.slice(start)) ?? Infinity);
-  const opening = isJson ? words.find(({ start }) => "[{".includes(line.charAt(start))) : undefined;
-  const word = opening !== undefined && endOf(opening) > slipped.start ? opening : slipped;
-  const jsonEnd = endOf(word);
-  const last = isJson ? words.find(({ end }) => end >= jsonEnd) : slipped;
+  const opensJson = (word: Word): boolean =>
+    "[{".includes(line.charAt(word.start)) &&
+    word.start <= slipped.start &&
+    endOf(word) > slipped.start;
+  const opening = slipped.slip?.what === "quotes" ? words.find(opensJson) : undefined;
+  const word = opening ?? slipped;
+  const jsonEnd = opening === undefined ? slipped.end : endOf(opening);
+  const last = words.find(({ end }) => end >= jsonEnd);
   const typed = line.slice(word.start, last?.end);
   const isShown = last !== undefined && !typed.includes("'") && shorten(typed) === typed;
   const advice = `put single quotes around it${isShown ? `: '${renderLine(typed)}'` : ""}`;
@@ -236,7 +232,7 @@ function slipProblem(line: string, words: readonly Word[]): Problem | null {
   ]);
 }
 
-/** The warning if a word has lost quotes or backslashes that the user may have meant as text. Otherwise null. */
+/** The warning if a word has lost backslashes that the user may have meant as text. Otherwise null. */
 function slipWarning(line: string, words: readonly Word[]): string | null {
   const word = words.find(({ slip }) => slip !== undefined);
   if (word === undefined) return null;

@@ -121,6 +121,7 @@ export const promptUsages: ReadonlyMap<string, PromptUsage> = new Map([
   ["use", ofPrompt("use [KEYSPACE]", "Change to a keyspace, or show the current one", "use mail")],
   [".mode", ofPrompt(".mode [MODE]", "Set the output format: text, json or table", ".mode table")],
   [".timing", ofPrompt(".timing [on|off]", "Show how long each command takes", ".timing on")],
+  [".bail", ofPrompt(".bail [on|off]", "Stop a script or a paste at its first error", ".bail off")],
   ["help", ofPrompt("help [COMMAND]", "Show this list, or one command with its flags", "help put")],
   ["exit", ofPrompt("exit", "Stop kv (also: quit, Ctrl-D)", "exit")],
 ]);

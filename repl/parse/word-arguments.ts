@@ -3,12 +3,7 @@
 import type { WordProblem } from "../../server/store/field.ts";
 import { textIfUtf8 } from "../../server/store/format/json-row.ts";
 import { keyBytesMax } from "../../server/state/commands/row.ts";
-import {
-  isSwitchWord,
-  switchWordWarning,
-  type SwitchWord,
-  type SwitchWordRole,
-} from "./switch-words.ts";
+import { switchWordProblem } from "./switch-words.ts";
 import { keyWordsNeeded, usageOf, type PromptUsage } from "./usage.ts";
 import { renderLine, shorten } from "../../server/store/format/terminal-text.ts";
 import { problemAt, type Problem, type Word } from "./words.ts";
@@ -22,8 +17,6 @@ export class WordArguments {
   readonly name: string;
   readonly usage: PromptUsage;
   readonly flags: GivenFlags;
-  /** Says how `true` or `false` after a switch was read. Null if the line has no such word. */
-  readonly switchWarning: string | null;
   readonly #line: string;
   readonly #words: readonly Word[];
   /** The offset of each flag in the line, for error messages. */
@@ -35,10 +28,8 @@ export class WordArguments {
     flags: {
       readonly given: GivenFlags;
       readonly starts: ReadonlyMap<string, number>;
-      readonly warning?: string;
     },
   ) {
-    this.switchWarning = flags.warning ?? null;
     this.#line = at.line;
     this.name = at.name;
     this.usage = usageOf(at.name);
@@ -48,16 +39,10 @@ export class WordArguments {
   }
 
   /** `words` are the words of `line` after the name. */
-  static of(
-    line: string,
-    name: string,
-    words: readonly Word[],
-    role: SwitchWordRole = "argument",
-  ): WordArguments | Problem {
+  static of(line: string, name: string, words: readonly Word[]): WordArguments | Problem {
     const known = usageOf(name).flags;
     const given = new Map<string, string | true>();
     const starts = new Map<string, number>();
-    const switchWords: SwitchWord[] = [];
     const plain: Word[] = words.slice(0, keyWordsNeeded(usageOf(name)));
     for (let at = plain.length; at < words.length; at++) {
       const word = words[at] as Word;
@@ -78,11 +63,8 @@ export class WordArguments {
         given.set(flag, true);
         // A word in quotes is always an argument.
         const typed = line.slice(words[at + 1]?.start ?? 0, words[at + 1]?.end ?? 0);
-        if (!isSwitchWord(typed)) continue;
-        switchWords.push({ flag, word: typed });
-        if (role === "argument") continue;
-        if (typed === "false") given.delete(flag);
-        at++;
+        const problem = switchWordProblem(flag, typed);
+        if (problem !== null) return wrong(...problem);
         continue;
       }
       const next = attached === null ? words[++at] : undefined;
@@ -90,8 +72,7 @@ export class WordArguments {
       if (text === null) return wrong(`--${flag} needs a value`, `write --${flag} ${value}`);
       given.set(flag, isMore ? `${before}\0${text}` : text);
     }
-    const warning = switchWords.map((each) => switchWordWarning(each, role)).join("; ");
-    return new WordArguments({ line, name }, plain, { given, starts, ...(warning && { warning }) });
+    return new WordArguments({ line, name }, plain, { given, starts });
   }
 
   /** Makes the arguments of a shell command, whose flags are parsed already. A word may be the bytes of a file. */

@@ -18,7 +18,7 @@ export const wordsMax = 256;
 /** Quotes or a backslash that a word has lost. */
 export interface Slip {
   readonly what: "quotes" | "backslash";
-  /** Whether they serve no purpose as syntax. Otherwise a script may mean them so, as it would in a shell. */
+  /** Whether the line is rejected. Otherwise a script may mean them so, as it would in a shell. */
   readonly isCertain: boolean;
 }
 
@@ -131,8 +131,9 @@ class WordReader {
     const first = this.#line.slice(this.#start, this.#start + 5);
     const isJson = this.#hasQuotes && /^[[{]/.test(first);
     if (isJson) return { what: "quotes", isCertain: true };
+    if (this.#backslashSlip?.isCertain === true) return this.#backslashSlip;
+    if (this.#hasQuotes && this.#hasBareText) return { what: "quotes", isCertain: true };
     if (this.#backslashSlip !== null) return this.#backslashSlip;
-    if (this.#hasQuotes && this.#hasBareText) return { what: "quotes", isCertain: false };
     // In a path of Windows, \t and \n are hardly meant as escapes.
     return /^"[A-Za-z]:\\[ntr]/.test(first) ? { what: "backslash", isCertain: false } : null;
   }

@@ -30,6 +30,7 @@ const choices: Readonly<Record<string, readonly string[]>> = {
   help: commandNames,
   ".mode": modes,
   ".timing": ["on", "off"],
+  ".bail": ["on", "off"],
 };
 
 const levels = ["linearizable", "lease", "local"];

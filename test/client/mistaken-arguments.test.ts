@@ -79,7 +79,7 @@ testCalls(
       { start: "/", end: undefined },
       { prefix: "", end: null },
     ],
-    healthy: [{ prefix: "a/", limit: undefined }, { start: "/", end: "b" }, { prefix: "" }],
+    healthy: [{ prefix: "a/", limit: undefined }, { start: "/", end: "b" }, { all: true }],
   },
 );
 

@@ -40,6 +40,10 @@ type Missing = {
 /** The compiler fails here if a method has an option that the table lacks. */
 export const isComplete: [Missing] extends [never] ? true : Missing = true;
 
+/** Adds a bound to a plain object, because a deletion needs one. */
+const withPrefix = (given: object | null): object =>
+  given?.constructor === Object ? { prefix: "a", ...given } : (given as object);
+
 const calls: Readonly<Record<string, (kv: Client, options: never) => unknown>> = {
   put: (kv, options) => kv.put("k", "v", options),
   get: (kv, options) => kv.get("k", options),
@@ -49,7 +53,7 @@ const calls: Readonly<Record<string, (kv: Client, options: never) => unknown>> =
   history: (kv, options) => kv.history("k", options).next(),
   count: (kv, options) => kv.count(options),
   deleteRange: (kv, options) => kv.deleteRange({ prefix: "a" }, options),
-  "the selection of deleteRange": (kv, options) => kv.deleteRange(options),
+  "the selection of deleteRange": (kv, options) => kv.deleteRange(withPrefix(options)),
   incr: (kv, options) => kv.incr("k", 1, options),
   touch: (kv, options) => kv.touch("k", "1s", options),
   getAndDelete: (kv, options) => kv.getAndDelete("k", options),
@@ -87,7 +91,7 @@ const calls: Readonly<Record<string, (kv: Client, options: never) => unknown>> =
   "the options of a typed watch": (kv, options) => kv.typed(json()).watch({}, options).next(),
   "a typed migration": (kv, options) => kv.typed(json()).migrateAll(["a"], options),
   "a typed update": (kv, options) => kv.typed(json()).update("k", () => 1, options),
-  "a typed deletion": (kv, options) => kv.typed(json()).deleteRange(options),
+  "a typed deletion": (kv, options) => kv.typed(json(), "a/").deleteRange(options),
   "a typed watch": (kv, options) => kv.typed(json()).watch(options).next(),
 };
 

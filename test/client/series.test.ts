@@ -24,7 +24,7 @@ test("many calls are one request, and the sums can be read, listed and deleted",
     const names: string[] = [];
     for await (const name of series.list()) names.push(name);
     assert.equal(names, ["seconds", "visits"]);
-    assert.is((await series.delete({ prefix: "" })).deleted, 2);
+    assert.is((await series.delete({ all: true })).deleted, 2);
     assert.equal((await series.get({ prefix: "" })).series, {});
   }));
 

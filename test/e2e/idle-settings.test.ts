@@ -15,7 +15,6 @@ scenario(
         "$kv count --ca-file ca/ca.pem --endpoints http://$KV_ENDPOINTS",
         "--ca-file has no effect, because no endpoint begins with https://",
       ],
-      ["KV_TTL=5s $kv put a 1", "KV_TTL has no effect; use --ttl"],
     ] as const) {
       const { code, err } = await run(script);
       assert.equal([code, err], [0, `kv: ${says}\n`]);

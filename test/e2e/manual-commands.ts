@@ -30,7 +30,7 @@ export async function assertCommandsPrint(
 ): Promise<void> {
   const makesToken = steps.some(({ command }) => /token create|v1\/tokens/.test(command));
   const nodes = makesToken ? (await Cluster.start(scope)).nodes : shared;
-  const emptied = await nodes[0]?.ask("DELETE", "/v1/kv?prefix=");
+  const emptied = await nodes[0]?.ask("DELETE", "/v1/kv?all=true");
   assert.is(emptied?.status, 200, emptied?.text);
   const shell = new ManualShell(scope, nodes);
   const numbers = new Numbers();

@@ -45,6 +45,7 @@ scenario("watch, lock, job take and the prompt continue with a new token", async
   await done("put app/key before");
   const watch = scene.start("watch app/key --since 1", own);
   const prompt = scene.start("shell", own, "pipe");
+  prompt.write(".bail off\n");
   const commands = [
     scene.start(`lock acquire app/lock --ttl 5m -- sh ${path("work")} ${path("locked")}`, own),
     scene.start(`job take app/queue --ttl 5m -- sh ${path("work")} ${path("taken")}`, own),

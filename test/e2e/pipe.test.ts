@@ -14,6 +14,7 @@ const cluster = shared(async (scope) => {
   const prepared = await Cluster.prepare(scope);
   for (const node of prepared.nodes) node.start({ input: "pipe" });
   await prepared.whole();
+  for (const node of prepared.nodes) await run(node, ".bail off");
   return prepared;
 });
 
@@ -62,7 +63,7 @@ scenario("quotes and escapes are a shell's", async () => {
     [`put q "double 'quoted' words"`, "double 'quoted' words"],
     [String.raw`put q "a \"quote\" and a \\ backslash"`, 'a "quote" and a \\ backslash'],
     [String.raw`put q one\ word`, "one word"],
-    [`put q pre"fix and "'suffix'`, "prefix and suffix"],
+    [`put q "prefix and "'suffix'`, "prefix and suffix"],
     [`put q ""`, ""],
     [`put q ''`, ""],
     ["put   q    blanks  ", "blanks"],
@@ -78,10 +79,8 @@ scenario("quotes and escapes are a shell's", async () => {
 
 scenario("a warning goes to standard error, so that each line has one answer", async () => {
   const node = cluster().node(1);
-  assert.not.match(await run(node, 'put q once="told"'), "warning");
-  await until("the warning", 5_000, () =>
-    node.process.stderr.includes('warning: once="told" is read'),
-  );
+  assert.not.match(await run(node, "put q --told"), "warning");
+  await until("the warning", 5_000, () => node.process.stderr.includes("warning: --told is read"));
 });
 
 scenario("words that begin with a dash are plain words", async () => {

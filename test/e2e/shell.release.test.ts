@@ -189,19 +189,22 @@ scenario("kv shell executes the lines of a pipe, and says if no node answers", a
 });
 
 scenario(
-  "a script with a line that fails goes on, and ends with the code of the error",
+  "after .bail off, a script with a line that fails goes on, and ends with the code of the error",
   async (scope) => {
     const { run } = await shell(scope);
-    const wrong = await run("printf 'bogus\\nput a x\\nget none' | $kv shell");
-    assert.equal([wrong.code, wrong.out], [2, "created, revision 2\nnot found\n"]);
+    const wrong = await run("printf '.bail off\\nbogus\\nput a x\\nget none' | $kv shell");
+    assert.equal([wrong.code, wrong.out], [2, "bail off\ncreated, revision 2\nnot found\n"]);
     assert.match(wrong.err, /^error: there is no command bogus/);
     const refused = await run("printf 'incr a\\nexit' | $kv shell");
     assert.equal([refused.code, refused.out], [1, ""]);
     const json = await run("printf '.mode json\\nincr a' | $kv shell");
     assert.equal([json.code, json.err], [1, ""]);
     assert.match(json.out, /\n\{"ok":false,/);
-    const warned = await run(`echo 'put k a="b"' | $kv shell`);
-    assert.equal([warned.code, warned.err.split(" (")[0]], [0, 'warning: a="b" is read as a=b']);
+    const warned = await run("echo 'list --revrese' | $kv shell");
+    assert.equal(
+      [warned.code, warned.err.split(" (")[0]],
+      [0, "warning: --revrese is read as an argument, not as a flag"],
+    );
     assert.is((await run("echo 'get none' | $kv shell")).code, 0);
     if (existsSync("/dev/full"))
       assert.is((await run("echo 'get a' | $kv shell >/dev/full")).code, 3);

@@ -55,12 +55,12 @@ scenario(
   async (scope) => {
     const cluster = await Cluster.prepare(scope, { size: 1 });
     const node = cluster.node(1);
-    node.environment = { KV_DATADIR: "/data", KV_PORT_8001_TCP_ADDR: "10.0.0.1" };
+    node.environment = { KV_URL: "/data", KV_PORT_8001_TCP_ADDR: "10.0.0.1" };
     node.start();
     await until("it serves", startMs, () => node.isReady());
     const [first = "", second = "", third = ""] = node.process.errorLines;
     assert.ok(first.endsWith(`node 1 stores its data in ${node.directory}`), first);
-    assert.match(second, /WARN .*unknown variable KV_DATADIR.*did you mean KV_DATA_DIR\?/);
+    assert.match(second, /WARN .*unknown variable KV_URL has no effect/);
     assert.not.match(third, /KV_/);
   },
 );

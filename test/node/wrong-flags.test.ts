@@ -63,6 +63,16 @@ scenario("a service leaves the flags of its program alone, and no others", async
   );
 });
 
+scenario("a service rejects a misspelling only of a variable that it reads", async (scope) => {
+  const program = join(scope.temporaryDirectory(), "program.mjs");
+  const printedWith = (name: string) => {
+    writeFileSync(program, `process.env.${name} = "x";${withOwnFlags}`);
+    return printedBy([], program);
+  };
+  assert.match(await printedWith("KV_DATADIR"), "did you mean KV_DATA_DIR?");
+  assert.match(await printedWith("KV_ENDPOINT"), "--nodeid");
+});
+
 scenario("a service prints its flags for --help", async (scope) => {
   const program = join(scope.temporaryDirectory(), "program.mjs");
   writeFileSync(program, withOwnFlags);

@@ -89,7 +89,11 @@ class CommandPlayer {
   async #playLine(text: string): Promise<string[]> {
     const local = this.#local;
     if (local === null) throw new Error("no node has a prompt");
-    this.#shell ??= await this.#start("kv shell 2>&1");
+    if (this.#shell === null) {
+      this.#shell = await this.#start("kv shell 2>&1");
+      await answerAt(local.node.process, local, ".bail off");
+      await answerAt(this.#shell, this.#remote, ".bail off");
+    }
     const [ofNode, ofShell] = await Promise.all([
       answerAt(local.node.process, local, text),
       answerAt(this.#shell, this.#remote, text),

@@ -60,14 +60,14 @@ test("a pipe executes no line after a `use` that has failed", async () => {
   for (const failing of ["use male", "use mail now", 'use "mail', "txn {\nuse mail\n"]) {
     const { keys, open, plain } = promptWithMail();
     const input = Readable.from([
-      Buffer.from(`put a 1\nwrong\nput b 1\n${failing}\nput c 1\nput d 1`),
+      Buffer.from(`.bail off\nput a 1\nwrong\nput b 1\n${failing}\nput c 1\nput d 1`),
     ]);
     const output = new PassThrough();
     assert.is(await runPipe({ store: plain, keyspaces: { open }, input, output }), "end");
     assert.equal(keys(), [["a", "b"], []], failing);
     assert.match(
       await textOf(output.end()),
-      /\nno further line is executed, because use has failed\n$/,
+      /\nno further line is executed, because this one has failed\n$/,
     );
   }
 });

@@ -28,7 +28,6 @@ const puts: [line: string, key: string, value: string][] = [
   ["put k ''", "k", ""],
   ['put k "a b"', "k", "a b"],
   ["put k 'a \"b\" \\n'", "k", 'a "b" \\n'],
-  ['put k a" b "c', "k", "a b c"],
   ["put k it\\'s", "k", "it's"],
   ["put k a\\ b", "k", "a b"],
   ["put k \\😀", "k", "😀"],
@@ -200,12 +199,16 @@ test("a word that would lose the quotes of JSON or the backslashes of a path is 
   assert.match(problemOf('put k {"a": "b"}').advice, "single quotes");
 });
 
+test("a word that is only partly in quotes is rejected", () => {
+  for (const word of ['a="b"', 'a" b "c'])
+    assert.match(problemOf(`put k ${word}`).advice, `single quotes around it: '${word}'`);
+});
+
 test("a word that a shell would read in the same way gets a warning if it may be a mistake", () => {
   const warningOf = (line: string): string | undefined => {
     const parsed = parseLine(line);
     return parsed.ok ? parsed.warning : parsed.detail;
   };
-  assert.match(warningOf('put k a="b"') ?? "", /^a="b" is read as a=b/);
   assert.match(warningOf(String.raw`put k a\.b`) ?? "", "is read as a.b");
   assert.match(warningOf(String.raw`put k "C:\temp"`) ?? "", "keep its backslash");
   assert.match(warningOf("list --revrese") ?? "", "--revrese is read as an argument");

@@ -54,7 +54,7 @@ function undeclaredParameter(operation: HttpOperation, target: string): Failure 
  * dates to ignore `If-Modified-Since` and `If-Unmodified-Since`, so they are not here.
  */
 const effectiveHeader =
-  /^(?:x-(?:kv-|ttl|lease|keyspace)|(?:if|if-match|if-none-match|ttl|lease|keyspace)$)/;
+  /^(?:x-(?:kv-|ttl|lease|keyspace|expires-at$|idempotency-key$)|(?:if|if-match|if-none-match|ttl|lease|keyspace|expires-at)$)/;
 const headerPrefix = /^x-(?:kv-)?/;
 
 /** The dispatcher obeys these headers for every operation. */
@@ -79,6 +79,7 @@ const harmlessInReads: ReadonlySet<string> = new Set([
   "if-none-match",
   "x-ttl",
   "x-lease",
+  "x-idempotency-key",
 ]);
 
 function undeclaredHeader(
@@ -98,6 +99,9 @@ function undeclaredHeader(
     const namesDefault = name.includes("keyspace") && head.headers.get(name) === defaultKeyspace;
     if (namesDefault && keyspace === undefined) continue;
     if (isRead(head) && harmlessInReads.has(name)) continue;
+    // Some libraries send the key under both names.
+    if (name === "x-idempotency-key" && headers.get(name) === headers.get("idempotency-key"))
+      continue;
     if (sender === "node" && name.startsWith("x-kv-")) continue;
     return headerFailure(operation, shownName(name));
   }
@@ -126,7 +130,10 @@ function headerFailure(operation: HttpOperation, name: string): Failure {
 
 function adviceFor({ query = {}, inPlaceOfHeaders }: HttpOperation, name: string): string {
   if (name.includes("keyspace")) return "put /keyspaces/NAME before the path";
-  const parameter = name.replace(headerPrefix, "").replaceAll("-", "_");
+  if (name === "x-idempotency-key") return "use `Idempotency-Key`";
+  const parameter = name.endsWith("expires-at")
+    ? "expiresAt"
+    : name.replace(headerPrefix, "").replaceAll("-", "_");
   if (Object.hasOwn(query, parameter)) return `use the parameter \`${parameter}\``;
   return (name.startsWith("x-kv-") ? undefined : inPlaceOfHeaders) ?? "remove the header";
 }

@@ -15,6 +15,7 @@ import {
   recencyHeaders,
   type RecencyValues,
 } from "../../api/operations/read-fields.ts";
+import { allField, unclearDeletion } from "../../api/operations/whole-deletion.ts";
 import { mergedDeletion } from "../../api/shards/each-shard.ts";
 import { defaultLimits } from "../../limits.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
@@ -111,6 +112,9 @@ export async function namesBelow(
   return { status: 200, headers, body: pagedBody(first, encode, pageAfter) };
 }
 
+const unclear = (values: { readonly folder: string; readonly all?: boolean | undefined }) =>
+  unclearDeletion({ all: values.all, hasBound: values.folder !== "" }, "a folder");
+
 export const deleteBelow = operation({
   id: "deleteBelow",
   summary: "Deletes all keys below a path, in several log entries",
@@ -119,6 +123,8 @@ export const deleteBelow = operation({
     "If the keys can be on several shards, each deletes its part.",
   route: "DELETE /v1/kv/{folder}/:",
   ...ofFolder,
+  query: { all: allField },
+  shardBy: (values) => unclear(values) ?? ofFolder.shardBy(values),
   answer: writtenKind(
     deletedKind.description,
     namedObject("DeletedFolder", { deleted: natural, ...revisedFields }),
@@ -126,7 +132,9 @@ export const deleteBelow = operation({
   ignoresUnrelatedJson: true,
   inPlaceOfHeaders: "it is for a single key",
   overShards: (shards, _, call) => mergedDeletion(shards, call),
-  async run({ store }, { folder: prefix }, { once }) {
+  async run({ store }, { folder: prefix, all }, { once }) {
+    const failure = unclear({ folder: prefix, all });
+    if (failure !== null) return failure;
     const answer = await (once.idempotencyKey === undefined
       ? deleteAll(store, prefix)
       : store.deleteRange({ prefix }, once));

@@ -1,6 +1,7 @@
 /** The commands on many keys: `list`, `count`, `delrange` and `watch`. */
 
 import * as v from "valibot";
+import { firstKey, isBounded } from "../../../client/wire/key-order.ts";
 import type { StreamLine } from "../../api/operations/command.ts";
 import { booleanField, onceField, onceFlag } from "../../api/operations/common-fields.ts";
 import { limitField } from "../../api/operations/listing-fields.ts";
@@ -131,17 +132,22 @@ export const delrangeCommand = keyCommand({
   flags: { ...boundFlags, all: "Delete all keys of the keyspace", ...limitFlag, ...onceFlag },
   check({ prefix, start, end, all }) {
     if (all !== true) {
-      return (prefix ?? start ?? end) === undefined
+      if (isBounded({ prefix, start, end })) return boundsProblem({ start, end });
+      return prefix === undefined
         ? { problem: ["delrange needs a prefix", "for example: delrange user/"] }
-        : boundsProblem({ start, end });
+        : {
+            at: "prefix",
+            problem: ["the prefix is empty", "to delete all keys, use delrange --all"],
+          };
     }
-    if ((prefix ?? "") === "" && (start ?? end) === undefined) return null;
+    if (!isBounded({ prefix, start, end })) return null;
     const detail = "--all cannot be combined with a prefix, --start or --end";
     return { at: "all", problem: [detail, "use one of them"] };
   },
   isWrite: true,
   async run(store, { limit, idempotencyKey, all, ...bounds }, signal) {
-    const selection = all === true ? { prefix: "" } : bounds;
+    // The nodes of every version accept the range from the first key.
+    const selection = all === true ? { start: firstKey } : bounds;
     const options = definedIn({ limit, idempotencyKey, signal });
     const deleteIn = async (part: CommandStore) =>
       // The first keys of each shard are not the first keys of the range.

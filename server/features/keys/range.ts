@@ -10,10 +10,12 @@
  */
 
 import * as v from "valibot";
+import { isBounded, type KeyBounds } from "../../../client/wire/key-order.ts";
 import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import { lengthField } from "../../api/operations/common-fields.ts";
 import type { Arrived } from "../../api/operations/operation.ts";
+import { allField, unclearDeletion } from "../../api/operations/whole-deletion.ts";
 import { defaultLimits } from "../../limits.ts";
 import { type Failure, badRequest } from "../../store/failure.ts";
 import { documented, optionalField, refusedIf, type ValuesOf } from "../../store/field.ts";
@@ -90,10 +92,8 @@ export const countRange = answeredWith(listRange, countSchema);
 
 export type RowPage = Extract<ListAnswer, { readonly ok: true }>;
 
-const unselected: Failure = badRequest(
-  "the request does not say what to delete; give `prefix`, `start` or `end`, or an empty `prefix=` for all keys",
-  "prefix",
-);
+const unclear = (values: KeyBounds & { readonly all?: boolean | undefined }): Failure | null =>
+  unclearDeletion({ all: values.all, hasBound: isBounded(values) }, "`prefix`, `start` or `end`");
 
 export const deleteRange = operation({
   id: "deleteRange",
@@ -102,19 +102,18 @@ export const deleteRange = operation({
   route: "DELETE /v1/kv",
   query: {
     ...selectionFields,
+    all: allField,
     limit: optionalField(lengthField(rangeRowsMax), "Maximum number of rows."),
   },
   answer: deletedKind,
   isData: true,
   ignoresUnrelatedJson: true,
   inPlaceOfHeaders: "it is for a single key",
-  shardBy: (values) =>
-    (values.prefix ?? values.start ?? values.end) === undefined ? unselected : bySelection(values),
+  shardBy: (values) => unclear(values) ?? bySelection(values),
   async run({ store }, { limit, ...bounds }, { once }) {
-    const selected = selectionIn(bounds);
+    const selected = unclear(bounds) ?? selectionIn(bounds);
     if (!selected.ok) return selected;
     const { selection } = selected;
-    if (Object.keys(selection).length === 0) return unselected;
     const answer = await store.deleteRange(selection, { ...once, ...definedIn({ limit }) });
     return answer.ok ? deletedAnswer(answer) : answer;
   },

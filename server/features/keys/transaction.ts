@@ -61,7 +61,10 @@ const stepsByOp = {
   get: key,
   delete: key,
   range,
-  deleteRange: range,
+  deleteRange: {
+    ...range,
+    all: documented(v.boolean(), "Deletes all keys. Without it, an empty selection is rejected."),
+  },
   incr: { ...key, by: integer, min: integer, max: integer, ttl: durationField },
   touch: { ...key, ttl: touchTtlField, expiresAt: dateField },
   max: { ...key, value: integer },

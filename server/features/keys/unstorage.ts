@@ -135,5 +135,5 @@ export const unstorageOperations = [
   inBase(item, deleteOperation),
   keysInBase,
   // The driver sends the `ttl` of its options with `clear` too.
-  { ...inBase(folder, deleteBelow), otherHeaders: ["X-TTL"] },
+  { ...inBase(folder, deleteBelow), query: {}, otherHeaders: ["X-TTL"] },
 ];

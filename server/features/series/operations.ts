@@ -20,6 +20,7 @@ import {
 } from "../../api/operations/shard-concern.ts";
 import { cursorIf } from "../../api/query.ts";
 import { mergedItems } from "../../api/shards/merged-page.ts";
+import { allField, unclearDeletion } from "../../api/operations/whole-deletion.ts";
 import { defaultLimits } from "../../limits.ts";
 import { seriesValuesMax, type SeriesLevel } from "../../state/commands/series.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";
@@ -202,23 +203,36 @@ async function readNames(series: SeriesPort, asked: Reading) {
   return recentAnswer({ names, ...cursorIf(more ? (names.at(-1) ?? null) : null) }, found, options);
 }
 
+const deletionQuery = {
+  name: optionalField(seriesNameField, "The series."),
+  prefix: prefixField,
+  all: allField,
+};
+
+function unclear({ name, prefix, all }: ValuesOf<typeof deletionQuery>): Failure | null {
+  if ((name === undefined) === (prefix === undefined) && all !== true)
+    return badRequest("say which series to delete: give either `name` or `prefix`", "name");
+  const hasBound = name !== undefined || Boolean(prefix);
+  return unclearDeletion({ all, hasBound }, "`name` or `prefix`");
+}
+
 export const deleteSeries = operation({
   id: "deleteSeries",
   summary: "Deletes a series, or all series whose names begin with a prefix",
   route: "DELETE /v1/series",
-  query: { name: optionalField(seriesNameField, "The series."), prefix: prefixField },
-  shardBy: ({ name, prefix }) => bySeries(name, prefix),
+  query: deletionQuery,
+  shardBy: (values) => unclear(values) ?? bySeries(values.name, values.all ? "" : values.prefix),
   ignoresKey: true,
   answer: writtenKind(
     "The series were deleted.",
     v.object({ deleted: natural, revision: natural }),
   ),
   errors: notYet,
-  async run({ store }, { name, prefix }) {
-    if (prefix === undefined && name !== undefined) return store.series.remove({ name });
-    if (prefix !== undefined && name === undefined) return store.series.remove({ prefix });
-    return badRequest("say which series to delete: give either `name` or `prefix`", "name");
-  },
+  run: async ({ store }, values) =>
+    unclear(values) ??
+    store.series.remove(
+      values.name === undefined ? { prefix: values.prefix ?? "" } : { name: values.name },
+    ),
 });
 
 // ------------------------------------------------------------------ levels

@@ -147,6 +147,16 @@ const prefixFlag = v.optional(
   withTraits(v.array(v.string()), { label: "PREFIX", isRepeated: true }),
 );
 
+const keyActions = ["write", "read", "watch"] as const;
+
+type KeyFlags = KeyRights & { readonly [Flag in `${keyof KeyRights}All`]?: boolean | undefined };
+
+/** In the rights of a token, the empty prefix stands for all keys. */
+const keyRightsIn = (flags: KeyFlags): KeyRights =>
+  Object.fromEntries(
+    keyActions.map((action) => [action, flags[`${action}All`] ? [""] : flags[action]]),
+  );
+
 const backupUnknown = "the node does not know --backup; upgrade all nodes, and make a new token";
 
 const createCommand = ownCommand({
@@ -157,6 +167,9 @@ const createCommand = ownCommand({
     write: prefixFlag,
     read: prefixFlag,
     watch: prefixFlag,
+    writeAll: v.optional(booleanField),
+    readAll: v.optional(booleanField),
+    watchAll: v.optional(booleanField),
     keyspace: v.optional(withTraits(v.array(v.string()), { label: "NAME", isRepeated: true })),
     monitor: v.optional(booleanField),
     backup: v.optional(booleanField),
@@ -170,13 +183,22 @@ const createCommand = ownCommand({
     write: "Allow changing keys; includes --read",
     read: "Allow reading keys; includes --watch",
     watch: "Allow watching keys",
+    writeAll: "Allow changing all keys of the keyspace",
+    readAll: "Allow reading all keys of the keyspace",
+    watchAll: "Allow watching all keys of the keyspace",
     keyspace: "The prefixes are in this keyspace (default: default)",
     monitor: "Allow metrics and the list of members",
     backup: "Allow backups, archivers and standbys of all keyspaces",
     admin: "Allow everything",
     ttl: "Expire after this time, such as 90d (default: ten years)",
   },
-  check({ write, read, watch, keyspace, monitor, backup, admin }) {
+  check({ keyspace, monitor, backup, admin, ...given }) {
+    const empty = keyActions.find((action) => given[action]?.includes(""));
+    if (empty !== undefined) {
+      const advice = `to allow all keys, use --${empty}-all`;
+      return { at: empty, problem: [`the prefix of --${empty} is empty`, advice] };
+    }
+    const { write, read, watch } = keyRightsIn(given);
     if (keyspace !== undefined)
       return keyspaceProblem(keyspace, { write, read, watch, backup, admin });
     if (write || read || watch || monitor || backup || admin) return null;
@@ -188,7 +210,7 @@ const createCommand = ownCommand({
     store,
     { name, ttl, keyspace: names = [defaultKeyspace], monitor, backup, admin, ...prefixes },
   ) {
-    const rights = { ...inKeyspaces(names, prefixes), monitor, backup, admin };
+    const rights = { ...inKeyspaces(names, keyRightsIn(prefixes)), monitor, backup, admin };
     const text = newTokenText((count) => store.random.bytes(count));
     const own = { id: idIn(text) ?? "", sha256: hashOf(text).toString("hex") };
     const asked = { name, ttl, rights, ...own };
@@ -254,7 +276,7 @@ function keyspaceProblem(
   if (write || read || watch) return null;
   return problem(
     "--keyspace needs a right",
-    'give --write, --read or --watch with a prefix, or with "" for all its keys',
+    "give --write, --read or --watch with a prefix, or --write-all, --read-all or --watch-all",
   );
 }
 

@@ -22,8 +22,7 @@ export const afterEveryKey: string = lastCodePoint.repeat(
   Math.floor(keyBytesMax / lastCodePointBytes) + 1,
 );
 
-/** The smallest key that a user can have, because keys do not contain NUL. */
-export const firstKey = "\u0001";
+export { firstKey } from "../../../client/wire/key-order.ts";
 
 /** The smallest text that is greater than every key that begins with `prefix`. */
 export function afterPrefix(prefix: string): string {

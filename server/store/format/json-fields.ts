@@ -17,6 +17,7 @@ import { type Failure, type Result, badRequest, invalidValue, shownName } from "
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "../../state/commands/row.ts";
 import { isKey } from "../../state/commands/msgpack.ts";
 import { textIfUtf8 } from "./json-row.ts";
+import { parseWithUniqueNames } from "./unique-names.ts";
 import { isInteger, parseInteger } from "../../state/commands/integer.ts";
 
 /** Thrown by `Fields` and caught by `reading`. */
@@ -53,7 +54,7 @@ const bodyDecoder = new TextDecoder("utf-8", { fatal: true });
 /** Has no limits, so the body of a request needs `parseRequestJson`. */
 export function parseJson(
   body: Uint8Array,
-  parse: (text: string) => unknown = JSON.parse,
+  parse: (text: string) => unknown = parseWithUniqueNames,
 ): Result<{ readonly value: unknown }> {
   try {
     return { ok: true, value: parse(bodyDecoder.decode(body)) };

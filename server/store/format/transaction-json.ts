@@ -7,6 +7,7 @@
  */
 
 import { Buffer } from "node:buffer";
+import { isBounded } from "../../../client/wire/key-order.ts";
 import type { Result } from "../failure.ts";
 import { integerJson, rowJson, valueJson } from "./json-row.ts";
 import {
@@ -19,7 +20,7 @@ import {
 } from "./deadline.ts";
 import { Fields, reading } from "./json-fields.ts";
 import { unreachable } from "../../base/assert.ts";
-import { rangeOf } from "../options.ts";
+import { rangeOf, type RowSelection } from "../options.ts";
 import {
   queueNameBytesMax,
   conditionsMax,
@@ -142,7 +143,7 @@ function operationIn(fields: Fields): TransactionOperation {
     case "delete":
       return { op, key: fields.key() };
     case "deleteRange": {
-      const range = readRange(fields);
+      const range = readDeletedRange(fields);
       const limit = fields.has("limit") ? fields.count("limit", limits) : null;
       return { op, range, limit };
     }
@@ -232,11 +233,27 @@ function readDeadline(fields: Fields, word: TtlWord): ReturnType<typeof deadline
   return typeof date === "number" ? { expiresAtMs: date } : fields.wrong("expiresAt", date.advice);
 }
 
-/** `prefix`, `start` and `end`: any of them, and at least one. */
-function readRange(fields: Fields): KeyRange {
+function readBounds(fields: Fields): RowSelection {
   const bound = (name: string): { [name: string]: string } =>
     fields.hasInAnyForm(name) ? { [name]: fields.key(name, true) } : {};
-  const selection = { ...bound("prefix"), ...bound("start"), ...bound("end") };
+  return { ...bound("prefix"), ...bound("start"), ...bound("end") };
+}
+
+/** Either a bound that is not empty, or `all`. */
+function readDeletedRange(fields: Fields): KeyRange {
+  const selection = readBounds(fields);
+  const all = fields.boolean("all", false);
+  if (all !== isBounded(selection)) return all ? rangeOf({}) : readRange(fields, selection);
+  return all
+    ? fields.fail("all", "cannot be combined with `prefix`, `start` or `end`; use one of them")
+    : fields.fail(
+        "prefix",
+        'is empty or missing; give a bound, or `"all": true` to delete all keys',
+      );
+}
+
+/** `prefix`, `start` and `end`: any of them, and at least one. */
+function readRange(fields: Fields, selection = readBounds(fields)): KeyRange {
   const { start, end } = selection;
   if (Object.keys(selection).length === 0)
     fields.fail("prefix", "is missing; give `prefix`, `start` or `end`");

@@ -95,7 +95,7 @@ export class GrowthScene {
 
   /** Step 6. */
   async leave({ keyspace, kv }: Tenant): Promise<void> {
-    if (keyspace === "default") await kv.deleteRange({ prefix: "" });
+    if (keyspace === "default") await kv.deleteRange({ all: true });
     else await this.run(`keyspace delete ${keyspace} --confirm ${keyspace}`);
     kv.close();
   }

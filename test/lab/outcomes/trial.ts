@@ -97,7 +97,7 @@ async function runTrial(
   write: WriteCase,
   { fault, options }: { readonly fault: RequestFault; readonly options: ClientOptions },
 ) {
-  await lab.kv.deleteRange({ prefix: "" });
+  await lab.kv.deleteRange({ all: true });
   await lab.kv.put("k", "1");
   let [isCalling, requests, tokens] = [false, 0, 0];
   const faulty: ClientRelay = async (request, send) => {

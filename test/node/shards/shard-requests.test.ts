@@ -268,7 +268,7 @@ test("a write to all shards is sent to each of them", async () => {
   for (const key of ["cart/ada/d", "cart/di/d"]) await done(shop(`PUT /v1/kv/${key}`, "v"));
   for (const request of [
     "DELETE /v1/kv?prefix=cart/",
-    "DELETE /v1/series?prefix=",
+    "DELETE /v1/series?all=true",
     "POST /v1/compact",
     "POST /v1/dates/resume",
   ])
@@ -492,7 +492,7 @@ test("rights come before the rules of shards, and the map needs only a token of 
     for (const request of [
       "GET /v1/shards",
       "GET /v1/jobs/mail",
-      "DELETE /v1/kv?prefix=",
+      "DELETE /v1/kv?all=true",
       "POST /v2/watch",
     ]) {
       const answer = await ask(request);

@@ -172,7 +172,7 @@ test("a request without a prefix that names another keyspace does not reach defa
   const { id } = must(serverOf(1).shards.catalog.table.find("far"), "it exists").keyspace;
   const naming = (meant: number) => ({ headers: { "x-kv-keyspace": String(meant) } });
   assert.is((await ask(1, "PUT /v1/kv/kept", { ...naming(0), body: "v" })).status, 201);
-  for (const request of ["DELETE /v1/kv?prefix=", "PUT /v1/kv/kept", "GET /v1/kv/kept"]) {
+  for (const request of ["DELETE /v1/kv?all=true", "PUT /v1/kv/kept", "GET /v1/kv/kept"]) {
     const rejected = await ask(1, request, naming(id));
     assert.equal([rejected.status, rejected.json()["code"]], [404, "no_keyspace"], request);
   }
@@ -192,7 +192,7 @@ test("a replica checks a relayed request itself, because the first node may be o
   const { shards } = nodes().serverOf(1);
   const group = must(shards.catalog.table.find("far"), "it exists").keyspace.id;
   const request = {
-    ...{ group, method: "DELETE", target: "/keyspaces/far/v1/kv?prefix=", body: new Uint8Array() },
+    ...{ group, method: "DELETE", target: "/keyspaces/far/v1/kv?all=true", body: new Uint8Array() },
     ...{ headers: [["if-match", '"1"']] as [string, string][], address: null, isTrusted: true },
   };
   const { relay } = nodes().serverOf(1).http.keyspaces;
@@ -216,7 +216,7 @@ test("a deletion rejects a body or a header that may limit it", async () => {
     ...bodies.map((body) => ({ body })),
     ...names.map((name) => ({ headers: { [name]: "default" } })),
   ]) {
-    const { status } = await nodes().ask(1, "DELETE /keyspaces/near/v1/kv?prefix=", sent);
+    const { status } = await nodes().ask(1, "DELETE /keyspaces/near/v1/kv?all=true", sent);
     assert.is(status, 400, JSON.stringify(sent));
   }
 });

@@ -388,7 +388,7 @@ scenario("an expired token is a warning while a program sends it", async (scope)
   await askPort(port, "GET", "/v1/kv/a", bearing(forged));
   assert.not.match(await warnings(), "token");
   assert.is((await askPort(port, "GET", "/v1/kv/a", bearing(text))).status, 401);
-  assert.match(await warnings(), /the token shop has expired.*kv token create shop --read ''/);
+  assert.match(await warnings(), /the token shop has expired.*kv token create shop --read-all/);
   setDay(91.1);
   assert.not.match(await warnings(), "token");
 });

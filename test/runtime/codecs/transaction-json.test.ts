@@ -16,7 +16,7 @@ function sent(operation: object) {
 test("a range keeps its end, however long the keys are", () => {
   const longest = "k".repeat(keyBytesMax);
   for (const selection of [
-    { prefix: "" },
+    { prefix: "", all: true },
     { prefix: "user/" },
     { start: "a", end: "b" },
     { prefix: longest },

@@ -26,6 +26,18 @@ async function run(...chunks: (string | Uint8Array)[]): Promise<Ran> {
   return { how, store, lines: text.split("\n").slice(0, -1) };
 }
 
+async function runWithoutBail(...chunks: (string | Uint8Array)[]): Promise<Ran> {
+  const ran = await run(".bail off\n", ...chunks);
+  return { ...ran, lines: ran.lines.slice(1) };
+}
+
+test("no line runs after an error, but a missing key is no error", async () => {
+  for (const wrong of ["put new 1 --ttl 30x", "incr old", Uint8Array.of(0xff)]) {
+    const { store } = await run("get none\nput old x\n", wrong, "\ndel old\n");
+    assert.equal([...store.rows.keys()], ["old"]);
+  }
+});
+
 test("lines run one after another and their answers are printed without prompt or echo", async () => {
   const { how, lines } = await run("put a 1\nget a\ndel a\nget a\n");
   assert.is(how, "end");
@@ -43,8 +55,8 @@ test("lines may be cut anywhere, inside a character too", async () => {
   assert.equal(lines, ["created, revision 2", "日本"]);
 });
 
-test("a line in error is answered and the next one runs", async () => {
-  const { lines, store } = await run("frob\nput a b c\n\nput d 1\n");
+test("after .bail off, a line in error is answered and the next one runs", async () => {
+  const { lines, store } = await runWithoutBail("frob\nput a b c\n\nput d 1\n");
   assert.match(lines[0] ?? "", /^error: there is no command frob/);
   assert.match(lines[1] ?? "", /^error: .*quotes/);
   assert.is(lines[2], "created, revision 2");
@@ -58,14 +70,14 @@ test("exit leaves the rest unread", async () => {
 });
 
 test("a megabyte of garbage is one short error", async () => {
-  const { lines } = await run("x".repeat(1_000_000), "\nput a 1\n");
+  const { lines } = await runWithoutBail("x".repeat(1_000_000), "\nput a 1\n");
   assert.ok((lines[0] ?? "").length < 200);
   assert.is(lines[1], "created, revision 2");
 });
 
 test("of an endless line nothing is kept, and the next line runs", async () => {
   const chunk = new Uint8Array(1_000_000).fill(0x78);
-  const { lines } = await run(...Array.from({ length: 20 }, () => chunk), "\nput a 1\n");
+  const { lines } = await runWithoutBail(...Array.from({ length: 20 }, () => chunk), "\nput a 1\n");
   assert.equal(lines.length, 2);
   assert.match(lines[0] ?? "", new RegExp(`longer than ${lineBytesMax} bytes`));
   assert.is(lines[1], "created, revision 2");
@@ -123,7 +135,7 @@ test("lines may begin with a byte order mark, or be UTF-16", async () => {
 
 test("a transaction is not executed without one of its lines", async () => {
   const wrong = Buffer.from('"if": [{"key": "\xff", "exists": true}],\n', "latin1");
-  const { store } = await run(
+  const { store } = await runWithoutBail(
     "txn {\n",
     wrong,
     '"then": [{"op": "put", "key": "a", "value": "1"}]}\n',

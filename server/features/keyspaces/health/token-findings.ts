@@ -125,8 +125,10 @@ function renewalOf({ name, rights, madeMs, expiresMs }: Token): string {
 const prefixFlags = ({ write = [], read = [], watch = [] }: KeyRights): string =>
   Object.entries({ write, read, watch })
     .flatMap(([right, prefixes]) =>
-      prefixes.map(
-        (prefix) => `--${right}${prefix.startsWith("-") ? "=" : " "}${shellWord(prefix)}`,
+      prefixes.map((prefix) =>
+        prefix === ""
+          ? `--${right}-all`
+          : `--${right}${prefix.startsWith("-") ? "=" : " "}${shellWord(prefix)}`,
       ),
     )
     .join(" ");

@@ -107,7 +107,7 @@ test("a transaction is refused for one foreign key on either side, and in its co
   assert.is(await run({ if: [{ key: "x", exists: true }], then: [own] }), 403);
   assert.is(await run({ if: [{ lock: "x", token: 0 }], then: [own] }), 403);
   assert.is(await run({ if: [{ lock: "app/x", token: 0 }], then: [own] }), 200);
-  assert.is(await run({ then: [{ op: "deleteRange", prefix: "" }] }), 403);
+  assert.is(await run({ then: [{ op: "deleteRange", all: true }] }), 403);
 });
 
 test("a lease exists only for the name that made it, and for admins", async () => {

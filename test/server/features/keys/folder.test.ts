@@ -26,7 +26,7 @@ test("they are deleted, and no others", async () => {
   const { status, json } = await ask("DELETE", "/v1/kv/a/:");
   assert.equal([status, json["deleted"]], [200, 2]);
   assert.equal([...store.rows.keys()], ["a", "ab"]);
-  assert.is((await ask("DELETE", "/v1/kv/:")).json["deleted"], 2);
+  assert.is((await ask("DELETE", "/v1/kv/:?all=true")).json["deleted"], 2);
   assert.is(store.rows.size, 0);
 });
 

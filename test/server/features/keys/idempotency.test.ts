@@ -55,7 +55,7 @@ test("every change is done once under its key, and answered with the same again"
   };
   await assertOnce(ask, "POST", "/v1/txn", JSON.stringify(txn));
   await assertOnce(ask, "DELETE", "/v1/kv/a");
-  await assertOnce(ask, "DELETE", "/v1/kv?prefix=");
+  await assertOnce(ask, "DELETE", "/v1/kv?all=true");
 });
 
 test("a key that stands for another request is refused with 422, and nothing is done", async () => {

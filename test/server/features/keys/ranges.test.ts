@@ -152,7 +152,7 @@ test("a selection is deleted at once", async () => {
   assert.is((await ask("DELETE", "/v1/kv?start=a&end=b&limit=2")).json["deleted"], 2);
   assert.equal(await listed(ask, "end=c"), ["a/3", "b", "b/1"]);
   assert.is((await ask("DELETE", "/v1/kv?prefix=none")).json["deleted"], 0);
-  assert.is((await ask("DELETE", "/v1/kv?prefix=")).json["deleted"], 6);
+  assert.is((await ask("DELETE", "/v1/kv?all=true")).json["deleted"], 6);
 });
 
 test("more than is deleted at once is refused without a limit", async () => {
