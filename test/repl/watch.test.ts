@@ -47,7 +47,7 @@ async function watchedBy(
   const shown: string[] = [];
   const { signal } = new AbortController();
   const print = async (text: string): Promise<void> => void shown.push(text);
-  const settings = { mode, showsTime: false };
+  const settings = { mode, showsTime: false, stopsAtError: true };
   const { text } = await executeLine(store, line, { columns: 80, signal, print, settings });
   return { asked, shown, text };
 }
