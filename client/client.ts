@@ -474,21 +474,25 @@ export class Client {
 
   /**
    * Lists entries in the order of the keys' UTF-8 bytes. The client fetches them in pages, so a write during
-   * the listing may be missing from it, unless it has `oneInstant` or `revision`. `revision` of the listing is the
-   * place from which to watch.
+   * a loop may be missing from it, unless the listing has `oneInstant` or `revision`. `toArray()` shows one instant of each
+   * shard. `revision` of the listing is the place from which to watch.
    */
   list(options: ListOptions = {}): Listing<Entry> {
     checkOptions("list", options);
-    return listingOf(this.#keys.list(optionsAtCall(options)), entryOfJson);
+    return listingOf(this.#pagesOf(optionsAtCall(options)), entryOfJson);
   }
 
   /** Does what `list` does, without the values. */
   keys(options: ListOptions = {}): Listing<string> {
     checkOptions("keys", options);
-    return listingOf(
-      this.#keys.list({ ...optionsAtCall(options), keysOnly: true }),
-      ({ key }) => key,
-    );
+    const asked = { ...optionsAtCall(options), keysOnly: true };
+    return listingOf(this.#pagesOf(asked), ({ key }) => key);
+  }
+
+  #pagesOf(options: ListOptions) {
+    const status = (call: CallOptions) => this.status(call);
+    return (isActive: () => boolean) =>
+      this.#keys.list({ ...options, collector: { isActive, status } });
   }
 
   async count(selection: Selection & GetOptions = {}): Promise<number> {

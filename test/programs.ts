@@ -205,6 +205,10 @@ const bench: Record<string, Program> = {
     summary: "term and memory of a leader under sixteen of the worst JSON bodies at once",
     command: ["node", "test/bench/worst-bodies.ts"],
   },
+  list: {
+    summary: "time of kv list beside steady writers; --against compares it with another executable",
+    command: ["node", "test/bench/long-list.ts"],
+  },
   million: {
     summary: "memory with a million keys, and the time until a killed node serves again",
     command: ["node", "test/bench/million-keys.ts"],

@@ -5,7 +5,8 @@ import { base64Of, bytesOf } from "../values/bytes.ts";
 import { compareAsNodes } from "../wire/key-order.ts";
 import { isJsonRow, type JsonEntry } from "../values/entry.ts";
 import { badArgument, KvError } from "../values/error.ts";
-import type { ListOptions } from "../requests/options.ts";
+import type { Reply } from "../requests/call.ts";
+import type { CallOptions, ListOptions } from "../requests/options.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { ClusterPin } from "../requests/cluster-pin.ts";
 import {
@@ -20,6 +21,11 @@ const pageRowsDefault = 1_000;
 const pageRowsMax = 10_000;
 
 export interface Listing<T> extends ItemListing<T> {
+  /**
+   * Reads all items that are left, which must fit into memory. They show one instant of each shard, unless the listing has
+   * `oneInstant: false` or the history is off.
+   */
+  toArray(): Promise<T[]>;
   /**
    * A watch with this `since` misses no change after the listing. It may repeat changes that the listing
    * includes already, unless that is of one instant. Known as soon as the loop has begun, and throws `bad_request` before that.
@@ -71,6 +77,15 @@ export interface PageOptions extends ListOptions {
   readonly keysOnly?: boolean;
   /** All pages come from this cluster. */
   readonly pin?: ClusterPin;
+  readonly collector?: Collector;
+}
+
+/** `toArray` of a listing of keys. Only it gets one instant by default, because a loop may outlast the history. */
+interface Collector {
+  /** Whether `toArray` was called. */
+  isActive(): boolean;
+  /** The status of a node, which says whether the history is off. */
+  status(options: CallOptions): Promise<object>;
 }
 
 export function checkListLimit(limit: number): void {
@@ -91,14 +106,18 @@ export async function* pagesOf(
   checkListLimit(limit);
   let instant = options.revision;
   const isOfInstant = oneInstant === true || instant !== undefined;
-  const pin = isOfInstant ? ClusterPin.ofRevision(instant) : options.pin;
+  const prefersInstant = (): boolean =>
+    !isOfInstant && oneInstant !== false && options.collector?.isActive() === true;
+  const pin = isOfInstant || prefersInstant() ? ClusterPin.ofRevision(instant) : options.pin;
+  /** The parameters for the instant of `toArray`. Undefined until a second page needs them. */
+  let collected: InstantParameters | undefined;
   const { path, parameters, filter }: ListSource = source ?? {
     path: "/v1/kv",
     parameters: { ...selectionParameters(options), ...beginningOf(options) },
   };
   let cursor = parameters["cursor"];
   for (let left = limit; left > 0;) {
-    const query = queryText({
+    const query = {
       ...parameters,
       ...readParameters({ ...options, revision: instant }),
       reverse: reverse === true ? "true" : undefined,
@@ -106,8 +125,10 @@ export async function* pagesOf(
       delimiter,
       limit: String(pageLength(left)),
       cursor,
-    });
-    const json = jsonOf(await read({ path: path + query, pin }, options));
+    };
+    const ask = (more?: InstantParameters) =>
+      read({ path: path + queryText({ ...query, ...more }), pin }, options);
+    const json = jsonOf(await (collected === undefined ? ask() : askAt(collected, ask)));
     const { rows, prefixes = [], revisions = [json["revision"]] } = json;
     if (!Array.isArray(rows) || !rows.every(isJsonRow)) throw notOfNode();
     if (!Array.isArray(prefixes) || !areRevisions(revisions)) throw notOfNode();
@@ -117,7 +138,37 @@ export async function* pagesOf(
     yield { rows: selected, prefixes: prefixes as readonly string[], revisions, cursor };
     left -= selected.length + prefixes.length;
     if (cursor === undefined) return;
-    if (left > 0) filter?.remember(selected);
+    if (left <= 0) return;
+    filter?.remember(selected);
+    if (prefersInstant()) collected ??= await instantParameters(options, json);
+  }
+}
+
+type InstantParameters = { readonly revision?: string; readonly revisions?: string };
+
+/** The parameters with which later pages show the instant of `page`. There are none if the history is off. */
+async function instantParameters(
+  { collector, signal }: PageOptions,
+  page: Readonly<Record<string, unknown>>,
+): Promise<InstantParameters> {
+  const status = await collector?.status(signal === undefined ? {} : { signal });
+  const { limits } = status as { readonly limits?: Readonly<Record<string, number>> };
+  if (limits?.["historyBytesMax"] === 0) return {};
+  const { revision, revisions } = page;
+  return areRevisions(revisions) ? { revisions: revisions.join() } : { revision: String(revision) };
+}
+
+async function askAt(
+  instant: InstantParameters,
+  ask: (instant?: InstantParameters) => Promise<Reply>,
+): Promise<Reply> {
+  try {
+    return await ask(instant);
+  } catch (error) {
+    // A node of 1.4.0 has no parameter `revisions`.
+    if (error instanceof KvError && error.code === "bad_request" && error.field === "revisions")
+      return ask();
+    throw error;
   }
 }
 
@@ -162,9 +213,11 @@ export const revisionProperties = (revisions: () => readonly number[]): Property
 });
 
 export function listingOf<T>(
-  pages: AsyncGenerator<Page, void>,
+  readPages: (isActive: Collector["isActive"]) => AsyncGenerator<Page, void>,
   itemOf: (row: JsonEntry) => T,
 ): Listing<T> {
+  let isCollected = false;
+  const pages = readPages(() => isCollected);
   const oldest = new OldestRevisions();
   const prefixes: string[] = [];
   async function* items(): AsyncGenerator<T, void> {
@@ -177,6 +230,7 @@ export function listingOf<T>(
   return listing(items(), {
     revisions: oldest.get,
     prefixes: () => prefixes,
+    onToArray: () => void (isCollected = true),
   });
 }
 
@@ -192,17 +246,23 @@ export function listingWith<T, U>(
   return listing(items(), {
     revisions: () => source.revisions,
     prefixes: () => source.prefixes.map((prefix) => prefix.slice(cut)),
+    onToArray: toArrayHooks.get(source),
   });
 }
+
+/** A listing that wraps another one tells it when `toArray` begins. */
+const toArrayHooks = new WeakMap<object, (() => void) | undefined>();
 
 function listing<T>(
   items: AsyncGenerator<T, void>,
   place: {
     readonly revisions: () => readonly number[];
     readonly prefixes: () => readonly string[];
+    readonly onToArray: (() => void) | undefined;
   },
 ): Listing<T> {
-  return Object.defineProperties(itemListing(items), {
+  toArrayHooks.set(items, place.onToArray);
+  return Object.defineProperties(itemListing(items, place.onToArray), {
     ...revisionProperties(place.revisions),
     prefixes: { get: place.prefixes },
   }) as Listing<T>;

@@ -5,8 +5,13 @@ export interface ItemListing<T> extends AsyncGenerator<T, void> {
   toArray(): Promise<T[]>;
 }
 
-export function itemListing<T>(items: AsyncGenerator<T, void>): ItemListing<T> {
+/** `onToArray` is called before `toArray` reads its first item. */
+export function itemListing<T>(
+  items: AsyncGenerator<T, void>,
+  onToArray?: () => void,
+): ItemListing<T> {
   const toArray = async (): Promise<T[]> => {
+    onToArray?.();
     const all: T[] = [];
     for await (const item of items) all.push(item);
     return all;

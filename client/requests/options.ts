@@ -156,7 +156,8 @@ export interface ListOptions extends Selection, GetOptions {
   readonly delimiter?: string;
   /**
    * Read all pages at the revision of the first one, so that a transaction is never half in the listing. The loop rejects with
-   * `compacted` if it takes longer than the nodes keep their history.
+   * `compacted` if it takes longer than the nodes keep their history. Default: a loop reads each page at the newest revision,
+   * and `toArray()` shows one instant of each shard unless the history is off.
    */
   readonly oneInstant?: boolean;
 }

@@ -39,12 +39,7 @@ import type {
   SentRequest,
 } from "../../server/store/command-store.ts";
 import type { DeleteAnswer, GetAnswer, PutAnswer, Status } from "../../server/store/store.ts";
-import type {
-  ListRowsOptions,
-  ReadOptions,
-  RowMatch,
-  WriteOptions,
-} from "../../server/store/options.ts";
+import type { ReadOptions, RowMatch, WriteOptions } from "../../server/store/options.ts";
 import type { Failure, Result } from "../../server/store/failure.ts";
 import type { WatchAnswer } from "../../server/store/watching.ts";
 import { answered, recencyOf, mustRevisionIn, revisionIn } from "../../node/outbound/answers.ts";
@@ -187,7 +182,7 @@ export class RemoteStore implements CommandStore {
     });
   }
 
-  list(options: ListRowsOptions): Promise<ListedPage | Failure> {
+  list(options: Parameters<CommandStore["list"]>[0]): Promise<ListedPage | Failure> {
     const values = {
       ...options,
       ...recencyValuesOf(options),

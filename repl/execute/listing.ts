@@ -1,11 +1,11 @@
 /**
  * Reads a listing in pages. Each page is printed before the next one is requested, so memory is bounded.
- * Rows that are written in the meantime may be missing, unless all pages are read at one revision.
+ * Rows that are written in the meantime may be missing, unless the later pages are read at the revisions of the first one.
  */
 
 import type { PagedListOptions } from "../../server/api/operations/command.ts";
 import type { CommandStore, ListedPage } from "../../server/store/command-store.ts";
-import type { Failure } from "../../server/store/failure.ts";
+import type { Failure, Result } from "../../server/store/failure.ts";
 import type { ListRowsOptions } from "../../server/store/options.ts";
 import { renderCounts, renderList, type ListForm } from "../render/answers.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
@@ -44,8 +44,42 @@ const instantOverShards: Failure = {
 export const isSearching = (page: ListedPage): page is ListedPage & { readonly last: string } =>
   page.more && page.last !== null && page.rows.length + page.prefixes.length === 0;
 
-const pageOf = (store: CommandStore, { readPage, ...options }: PagedListOptions) =>
-  readPage?.(store, options) ?? store.list(options);
+async function pageOf(
+  store: CommandStore,
+  { readPage, ...options }: PagedListOptions,
+): Promise<ListedPage | Failure> {
+  const page = await (readPage?.(store, options) ?? store.list(options));
+  const { revisions, ...newest } = options;
+  // A node of 1.4.0 has no parameter `revisions`.
+  const isOlder = !page.ok && page.code === "bad_request" && page.field === "revisions";
+  return isOlder && revisions !== undefined ? store.list(newest) : page;
+}
+
+type Instant = Pick<PagedListOptions, "revision" | "revisions">;
+
+/** The options with which the pages after `first` show its instant. */
+async function instantOf(
+  store: CommandStore,
+  { oneInstant, instantOfEachShard, revision: given }: PagedListOptions,
+  { revision, revisions }: ListedPage,
+): Promise<Result<{ readonly instant: Instant }>> {
+  const none = { ok: true, instant: {} } as const;
+  if (given !== undefined || (oneInstant !== true && instantOfEachShard !== true)) return none;
+  if (oneInstant !== true) {
+    const asked = await store.status();
+    if (!asked.ok) return asked;
+    if (asked.status.limits["historyBytesMax"] === 0) return none;
+  }
+  return { ok: true, instant: revisions === undefined ? { revision } : { revisions } };
+}
+
+const withAdvice = (failure: Failure, { revision, oneInstant }: PagedListOptions): Failure =>
+  failure.code === "compacted" && revision === undefined && oneInstant !== true
+    ? { ...failure, detail: outlasted }
+    : failure;
+
+const outlasted =
+  "the list is incomplete, because the history no longer has the revision of its first page; list again, or use --latest";
 
 /** The first page that is not empty, or the last page. It has the revision at which the search has begun. */
 export async function firstFoundPage(
@@ -53,40 +87,50 @@ export async function firstFoundPage(
   options: PagedListOptions,
 ): Promise<ListedPage | Failure> {
   const first = await pageOf(store, options);
-  if (!first.ok) return first;
+  if (!first.ok || !isSearching(first)) return first;
   const { revision, revisions } = first;
-  const at = options.oneInstant === true && revisions === undefined ? { revision } : {};
+  const at = await instantOf(store, options, first);
+  if (!at.ok) return at;
   let page: ListedPage | Failure = first;
   while (page.ok && isSearching(page))
-    page = await pageOf(store, { ...options, ...at, after: page.last });
+    page = await pageOf(store, { ...options, ...at.instant, after: page.last });
   return page.ok ? { ...page, revision, ...(revisions && { revisions }) } : page;
 }
 
 /** Ends after the last row, after `options.limit` rows, or with a failure. */
 export async function* listingPages(
   store: CommandStore,
-  { oneInstant = false, ...first }: PagedListOptions,
+  options: PagedListOptions,
 ): AsyncGenerator<ListPage | Failure, void> {
-  let options: PagedListOptions = first;
+  const { oneInstant = false } = options;
+  let instant: Instant | undefined;
   let [rows, prefixes] = [0, 0];
   let after = options.after ?? null;
   for (let isLast = false; !isLast;) {
     const left = (options.limit ?? Infinity) - rows - prefixes;
-    const page = await pageOf(store, { ...options, after, limit: Math.min(left, pageRowsMax) });
+    const limit = Math.min(left, pageRowsMax);
+    const page = await pageOf(store, { ...options, ...instant, after, limit });
     if (!page.ok) {
-      yield page;
+      yield withAdvice(page, options);
       return;
     }
     if (oneInstant && page.revisions !== undefined) {
       yield instantOverShards;
       return;
     }
-    if (oneInstant) options = { revision: page.revision, ...options };
     rows += page.rows.length;
     prefixes += page.prefixes.length;
     after = page.more ? page.last : null;
     isLast = after === null || page.rows.length + page.prefixes.length >= left;
-    yield { ok: true, page, isLast, listed: { rows, prefixes, after, revision: options.revision } };
+    const revision = oneInstant ? page.revision : options.revision;
+    yield { ok: true, page, isLast, listed: { rows, prefixes, after, revision } };
+    if (isLast || instant !== undefined) continue;
+    const at = await instantOf(store, options, page);
+    if (!at.ok) {
+      yield at;
+      return;
+    }
+    ({ instant } = at);
   }
 }
 

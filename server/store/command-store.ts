@@ -46,7 +46,10 @@ export type ListedPage = Extract<ListAnswer, { readonly ok: true }> & {
 export interface CommandStore extends Pick<Store, "put" | "get" | "delete" | "status"> {
   /** `sinceEach` has a revision for each shard. */
   watch(options: WatchOptions & { readonly sinceEach?: readonly number[] }): Promise<WatchAnswer>;
-  list(options: ListRowsOptions): Promise<ListedPage | Failure>;
+  /** `revisions` has the revision at which each shard is read. */
+  list(
+    options: ListRowsOptions & { readonly revisions?: readonly number[] },
+  ): Promise<ListedPage | Failure>;
   /** The store of each shard, in their order. A store that has only the keyspace `default` lacks this method. */
   shards?(): Promise<Result<{ readonly stores: readonly CommandStore[] }>>;
   readonly sessions: Pick<Store["sessions"], "watchLeaders">;

@@ -1,4 +1,4 @@
-/** `kv export` and `kv list --one-instant` show one instant, or say that they do not. */
+/** `kv export` and `kv list` show one instant, or say that they do not. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -54,7 +54,7 @@ function assertWhole(out: string): void {
 
 const bank = shared((scope) => startBank(scope, {}));
 
-for (const words of ["export bank/", "list bank/ --one-instant -o json"]) {
+for (const words of ["export bank/", "list bank/ -o json", "list bank/ --one-instant -o json"]) {
   scenario(`${words} has a constant sum while transactions run`, async () => {
     const { transfer, slowly } = bank();
     let turn = 0;
@@ -118,6 +118,20 @@ scenario("an export that the history has passed fails, and cannot be imported", 
   assert.match(imported.err, "this file is incomplete");
 });
 
+scenario("a list that the history has passed fails, unless it has --latest", async () => {
+  const { nodes, transfer, slowly, run } = bank();
+  const discard = async (): Promise<void> => {
+    await transfer(0);
+    await Promise.all(nodes.map((node) => node.get("any")));
+    assert.is((await run("$kv compact")).code, 0);
+  };
+  const { err, code } = await slowly("list bank/", discard);
+  assert.is(code, 1);
+  assert.match(err, /^kv: the list is incomplete, .* use --latest/);
+  assert.is((await slowly("list bank/ --latest", discard)).code, 0);
+  assert.match((await run("$kv list --latest --one-instant")).err, "contradicts");
+});
+
 scenario(
   "without a history, an export works and says if it is not of one instant",
   async (scope) => {
@@ -125,6 +139,8 @@ scenario(
     const { out, err, code } = await slowly("export bank/", () => transfer(0));
     assert.equal([code, out.split("\n").length - 1], [0, accounts]);
     assert.match(err, /^kv: the export is not of one instant, [^\n]*\n\(3000 keys\)\n$/);
+    const listed = await slowly("list bank/", () => transfer(0));
+    assert.equal([listed.code, listed.err], [0, "(3000 keys)\n"]);
   },
 );
 

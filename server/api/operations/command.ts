@@ -99,8 +99,12 @@ export interface DeclaredCommand<Set extends FieldSet = FieldSet> extends Comman
 }
 
 export interface PagedListOptions extends ListRowsOptions {
-  /** Reads all pages at the revision of the first one. */
+  /** Reads all pages at the revision of the first one. Fails if the listing spans shards. */
   readonly oneInstant?: boolean;
+  /** Reads each shard at its revision of the first page, unless the history is off. */
+  readonly instantOfEachShard?: boolean;
+  /** The revision at which each shard is read. */
+  readonly revisions?: readonly number[];
   /** Default: `store.list`. */
   readonly readPage?: (
     store: CommandStore,

@@ -6,7 +6,7 @@
 /** These parameters say whose state is read, and of which time. */
 export const placingParameters: readonly string[] = [
   ...["keyspace", "keyspaces", "shard", "node"],
-  ...["revision", "min_revision", "max_stale"],
+  ...["revision", "revisions", "min_revision", "max_stale"],
 ];
 
 /**

@@ -33,8 +33,15 @@ function upTo(last: string, options: ListRowsOptions): RowSelection {
   return isEarlier && Buffer.byteLength(after) <= keyBytesMax ? { end: after } : {};
 }
 
-/** The shards get all parameters of `call`. A listing changes only those that a folder or a further page needs. */
-export function mergedRows(shards: AllShards, call: Arrived): RowSource {
+/**
+ * The shards get all parameters of `call`. A listing changes only those that a folder or a further page needs.
+ * With `revisions`, a listing reads each shard at its revision.
+ */
+export function mergedRows(
+  shards: AllShards,
+  call: Arrived,
+  revisions?: readonly number[],
+): RowSource {
   /** The revisions of the first page. A later local page may come from another replica, which must not be older. */
   let first: readonly number[] | undefined;
   return {
@@ -47,7 +54,8 @@ export function mergedRows(shards: AllShards, call: Arrived): RowSource {
         // A shard rejects a range within a shard key of another shard.
         const isWide = shardKeyOfSelection({ ...options, ...bounds }, shards.layout.depth) === null;
         const query = { prefix, keys, min_revision: first?.[shard], ...(isWide && bounds) };
-        return { path: "/v1/kv", query };
+        const instant = { revision: revisions?.[shard], revisions: null };
+        return { path: "/v1/kv", query: { ...query, ...instant } };
       };
       const mayBeEmpty = options.earlyEnd !== undefined;
       const question = { after, limit, reverse, mayBeEmpty, entriesOf, read };

@@ -51,6 +51,7 @@ export const listCommand = keyCommand({
       withTraits(v.pipe(v.string(), v.nonEmpty("text, such as /")), { label: "TEXT" }),
     ),
     oneInstant: v.optional(booleanField),
+    latest: v.optional(booleanField),
     ...keyReadFields,
   },
   words: ["prefix"],
@@ -61,10 +62,15 @@ export const listCommand = keyCommand({
     reverse: "List in descending order",
     keysOnly: "Show keys without values",
     delimiter: "Group keys by their text up to this delimiter",
-    oneInstant: "Read all pages at the revision of the first one",
+    oneInstant: "Fail unless all pages have one revision",
+    latest: "Read each page at the newest revision",
     ...keyReadFlags,
   },
-  check({ prefix = "", after, ...bounds }) {
+  check({ prefix = "", after, latest, oneInstant, revision, ...bounds }) {
+    if (latest === true && (oneInstant === true || revision !== undefined)) {
+      const other = oneInstant === true ? "--one-instant" : "--revision";
+      return { at: "latest", problem: [`--latest contradicts ${other}`, "remove one of them"] };
+    }
     if (after === undefined || after.startsWith(prefix)) return boundsProblem(bounds);
     const [key, start] = [after, prefix].map((text) => renderKey(shorten(text)));
     const detail = `--after ${key} does not begin with the prefix ${start}`;
@@ -81,10 +87,12 @@ export const listCommand = keyCommand({
     keysOnly,
     delimiter,
     oneInstant,
+    latest,
     ...recency
   }) => ({
     ...definedIn({ prefix, start, end, limit, after, reverse, keysOnly, delimiter, oneInstant }),
     ...askedRecency(recency),
+    instantOfEachShard: latest !== true,
   }),
 });
 

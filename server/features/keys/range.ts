@@ -4,6 +4,7 @@
  *     GET                                    a page of rows as JSON, with a `cursor` if there may be more
  *     GET, Accept: application/x-ndjson      all rows as a stream, one in a line
  *     GET ?revision=N                        the rows as they were at that revision
+ *     GET ?revisions=N,N,…                   the rows of each shard as they were at its revision
  *     GET ?count                             only their number
  *     GET ?count&partial                     the number of some of them, with a `cursor` if there may be more
  *     DELETE                                 deletes them, in one log entry
@@ -11,6 +12,7 @@
 
 import * as v from "valibot";
 import { isBounded, type KeyBounds } from "../../../client/wire/key-order.ts";
+import { shardOfRevision } from "../../../client/wire/shard-key.ts";
 import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import { lengthField } from "../../api/operations/common-fields.ts";
@@ -18,7 +20,14 @@ import type { Arrived } from "../../api/operations/operation.ts";
 import { allField, unclearDeletion } from "../../api/operations/whole-deletion.ts";
 import { defaultLimits } from "../../limits.ts";
 import { type Failure, badRequest } from "../../store/failure.ts";
-import { documented, optionalField, refusedIf, type ValuesOf } from "../../store/field.ts";
+import {
+  documented,
+  optionalField,
+  parsedBy,
+  refusedIf,
+  withTraits,
+  type ValuesOf,
+} from "../../store/field.ts";
 import type { ListAnswer } from "../../store/store.ts";
 import {
   beyondHistory,
@@ -53,9 +62,22 @@ const delimiterField = v.pipe(
   ),
 );
 
+const revisionsField = withTraits(
+  parsedBy(
+    v.string(),
+    (text) => (/^\d+(,\d+)*$/.test(text) ? text.split(",").map(Number) : null),
+    "one revision for each shard, separated by commas",
+  ),
+  { toWire: (revisions) => revisions.join(), jsonSchema: { type: "string" } },
+);
+
 const listQuery = {
   ...selectionFields,
   ...keyReadFields,
+  revisions: optionalField(
+    revisionsField,
+    "For a list that spans shards: reads each shard at its revision. Use the `revisions` of the first page, separated by commas.",
+  ),
   ...listingFields,
   delimiter: v.optional(delimiterField),
   ...countingFields,
@@ -76,9 +98,30 @@ export const listRange = operation({
   isData: true,
   mayStream: true,
   shardBy: bySelection,
-  run: ({ store }, values, call) => selectedRows(store, values, call),
-  overShards: (shards, values, call) => selectedRows(mergedRows(shards, call), values, call),
+  run: async ({ store }, values, call) =>
+    values.revisions === undefined ? selectedRows(store, values, call) : revisionsOfOneShard,
+  overShards: async (shards, values, call) =>
+    unfitRevisions(values, shards.layout.shards) ??
+    selectedRows(mergedRows(shards, call, values.revisions), values, call),
 });
+
+const revisionsOfOneShard = badRequest(
+  "`revisions` is for a list that spans shards; use `revision`",
+  "revisions",
+);
+
+function unfitRevisions(
+  { revisions, count }: ValuesOf<typeof listQuery>,
+  shards: number,
+): Failure | null {
+  if (revisions === undefined) return null;
+  if (count === true)
+    return badRequest("`revisions` has no effect with `count`; remove it", "revisions");
+  const isOfEach =
+    revisions.length === shards && revisions.every((each, at) => shardOfRevision(each) === at);
+  const detail = `\`revisions\` needs one revision for each of the ${shards} shards, in their order; list again from the first page`;
+  return isOfEach ? null : { ok: false, code: "cross_shard", detail, field: "revisions" };
+}
 
 async function selectedRows(store: RowSource, values: ValuesOf<typeof listQuery>, call: Arrived) {
   const selected = selectionIn(values);
