@@ -1,15 +1,18 @@
-/** Collects keys and stores them: in transactions, or with shards or `--if-absent` in one batch of calls for each shard. */
+/** Collects keys and stores them: in one batch of calls for each shard, or with `--replace` and without shards in transactions. */
 
 import { Buffer } from "node:buffer";
 import { shardOfKey, type ShardLayout } from "../../client/wire/shard-key.ts";
 import { operationJson } from "../../server/features/keys/transaction-request.ts";
 import { sendTransaction } from "../../server/features/keys/transaction.ts";
+import { dateOf } from "../../server/state/commands/dates.ts";
+import { areEqualBytes, type Row } from "../../server/state/commands/row.ts";
 import { operationsMax } from "../../server/state/commands/transaction.ts";
 import { badRequest, type Failure, type Result } from "../../server/store/failure.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
-import type { Exported } from "./entry.ts";
+import type { RemoteStore } from "../remote/remote-store.ts";
+import { listed, listedMax, type Exported } from "./entry.ts";
 
 /** Maximum bytes of the values in a batch, if it has more than one. */
 const batchBytesMax = 1 << 20;
@@ -41,28 +44,35 @@ interface Part {
   bytes: number;
 }
 
-/** `skipped` is the number of keys that were not stored, because they exist. */
-type Stored = Result<{ readonly skipped: number }>;
+/** `skipped` has the keys that were not stored, because they exist. */
+type Stored = Result<{ readonly skipped: readonly Exported[] }>;
+
+/** What happens to a key that exists. With `compare` it stays, and is reported if it differs from the input. */
+export type Existing = "compare" | "skip" | "replace";
 
 export class BatchWriter implements Batches {
   count = 0;
   line: number | null = null;
-  readonly #store: Pick<CommandStore, "send">;
+  /** The number of keys that exist with other content. */
+  differing = 0;
+  /** The first of these keys. */
+  readonly #differingKeys: string[] = [];
+  readonly #store: Pick<RemoteStore, "send" | "get">;
   readonly #layout: ShardLayout | null;
   /** By shard. */
   readonly #parts = new Map<number, Part>();
   /** False if a node is too old for `/v1/batch`. */
   #sendsBytes = true;
-  readonly #ifAbsent: boolean;
+  readonly #existing: Existing;
   #skipped = 0;
 
   /** `layout` is null if the keyspace has one shard. */
   constructor(
-    store: Pick<CommandStore, "send">,
-    layout: ShardLayout | null = null,
-    { ifAbsent = false }: { readonly ifAbsent?: boolean } = {},
+    store: Pick<RemoteStore, "send" | "get">,
+    layout: ShardLayout | null,
+    { existing }: { readonly existing: Existing },
   ) {
-    this.#ifAbsent = ifAbsent;
+    this.#existing = existing;
     this.#store = store;
     this.#layout = layout;
   }
@@ -72,7 +82,7 @@ export class BatchWriter implements Batches {
     const shard = layout === null ? 0 : shardOfKey(put.key, layout);
     // The limit of a batch of calls includes its line of JSON, in which a character has at most 6 bytes.
     const textBytes =
-      layout === null && !this.#ifAbsent
+      layout === null && this.#existing === "replace"
         ? 0
         : 6 * (put.key.length + (put.contentType?.length ?? 0)) + 120;
     const size = put.value.length + textBytes;
@@ -89,10 +99,15 @@ export class BatchWriter implements Batches {
   async flush(): Promise<void> {
     const failures = await Promise.all(
       [...this.#parts].map(async ([shard, { puts }]) => {
-        const stored = await (this.#ifAbsent ? this.#sendIfAbsent(puts) : this.#send(puts));
+        const replaces = this.#existing === "replace";
+        const stored = await (replaces ? this.#send(puts) : this.#sendIfAbsent(puts));
         if (!stored.ok) return [withDatesExplained(stored, puts)];
-        this.count += puts.length - stored.skipped;
-        this.#skipped += stored.skipped;
+        const compares = this.#existing === "compare";
+        const left = compares ? await this.#differingOf(stored.skipped) : stored;
+        if (!left.ok) return [left];
+        this.count += puts.length - left.skipped.length;
+        if (compares) this.#report(left.skipped);
+        else this.#skipped += left.skipped.length;
         this.#parts.delete(shard);
         return [];
       }),
@@ -101,7 +116,31 @@ export class BatchWriter implements Batches {
     if (failure !== undefined) throw new StoreRefused(failure);
   }
 
+  async #differingOf(puts: readonly Exported[]): Promise<Stored> {
+    const skipped: Exported[] = [];
+    const answers = await Promise.all(
+      puts.map(async (put) => ({ put, found: await this.#store.get(put.key) })),
+    );
+    for (const { put, found } of answers) {
+      if (!found.ok) return found;
+      // The key may have expired since the write has found it.
+      if (found.row === null ? !expires(put) : !isSame(found.row, put)) skipped.push(put);
+    }
+    return { ok: true, skipped };
+  }
+
+  #report(puts: readonly Exported[]): void {
+    this.differing += puts.length;
+    const room = listedMax - this.#differingKeys.length;
+    this.#differingKeys.push(...puts.slice(0, room).map(({ key }) => key));
+  }
+
   notes(): string[] {
+    if (this.differing > 0) {
+      const keys = listed(this.#differingKeys) + (this.differing > listedMax ? ", …" : "");
+      const exist = counted(this.differing, "key exists", "keys exist");
+      return [`${exist} with another value, content type or expiry: ${keys}`];
+    }
     if (this.#skipped === 0) return [];
     return [
       `${counted(this.#skipped, "key exists already, and was", "keys exist already, and were")} not imported`,
@@ -114,11 +153,11 @@ export class BatchWriter implements Batches {
       if (stored.ok || ![...lacksRoute, "not_implemented"].includes(stored.code)) return stored;
     }
     // A single value may be too large for a batch of calls, and an older cluster takes no such batch.
-    let skipped = 0;
+    const skipped: Exported[] = [];
     for (const put of puts) {
       const stored = await inTransaction(this.#store, [put], [{ key: put.key, exists: false }]);
       if (!stored.ok) return stored;
-      skipped += stored.skipped;
+      skipped.push(...stored.skipped);
     }
     return { ok: true, skipped };
   }
@@ -128,12 +167,25 @@ export class BatchWriter implements Batches {
     const body = this.#sendsBytes ? plainBatchOf(puts) : null;
     if (body !== null) {
       const sent = await this.#store.send({ method: "POST", path: "/v1/batch", body }, {});
-      if (sent.ok) return { ok: true, skipped: 0 };
+      if (sent.ok) return { ok: true, skipped: [] };
       if (sent.outcome === "unknown" || !lacksRoute.includes(sent.code)) return sent;
       this.#sendsBytes = false;
     }
     return inTransaction(this.#store, puts);
   }
+}
+
+const expires = ({ ttlMs, expiresAtMs }: Exported): boolean =>
+  ttlMs !== undefined || expiresAtMs !== undefined;
+
+/** Times to live run down, so they are not compared. A missing content type equals any other. */
+function isSame(row: Row, put: Exported): boolean {
+  const hasSameExpiry =
+    put.keepsDeadline === true ||
+    (expires(put) === (row.ttlMs !== undefined || row.lease !== undefined) &&
+      (put.expiresAtMs === undefined || put.expiresAtMs === dateOf(row.expiresMs)));
+  const hasSameType = !row.contentType || !put.contentType || row.contentType === put.contentType;
+  return hasSameExpiry && hasSameType && areEqualBytes(row.value, put.value);
 }
 
 /** A node of an earlier version does not know the field of a date. A later node rejects a date until all are upgraded. */
@@ -185,7 +237,7 @@ async function inTransaction(
     then: puts.map((put) => operationJson({ ...put, op: "put" })),
   });
   if (!sent.ok) return sent;
-  return { ok: true, skipped: conditions && !sent.answer.succeeded ? puts.length : 0 };
+  return { ok: true, skipped: conditions && !sent.answer.succeeded ? puts : [] };
 }
 
 /** A transaction may have only one shard key, but a batch of calls may have all keys of a shard. */
@@ -207,6 +259,6 @@ async function inCalls(
   const failures = results.filter((result): result is Failure => !Array.isArray(result));
   const problem = failures.find(({ code }) => code !== "condition_failed");
   return problem === undefined
-    ? { ok: true, skipped: failures.length }
+    ? { ok: true, skipped: puts.filter((_, at) => !Array.isArray(results[at])) }
     : { ...badRequest(problem.detail), code: problem.code };
 }

@@ -60,7 +60,7 @@ export async function* csvRecords(
   const rows = rowsIn(withStart(afterLines(start, layout.skipped), pieces), layout);
   for await (const { cells, firstLine, lastLine } of rows) {
     const fields = fieldsOf(cells, { layout, line: firstLine, note });
-    if (fields !== null) yield { fields, firstLine, lastLine, isPlain: true };
+    if (fields !== null) yield { fields, firstLine, lastLine, isPlain: true, isRow: true };
   }
 }
 
@@ -210,6 +210,7 @@ function layoutOf(start: string, options: CsvOptions): Layout {
     const skipped = at + 1 + (best.cells.join(" ").match(lineEnd)?.length ?? 0);
     return { ...best, columns: columnsOf(best.cells, names, at + 1), skipped };
   }
+  if (lines.some((line) => assignment.test(line))) throw new InputProblem(null, envProblem);
   const first = lines.find((line) => line.trim() !== "") ?? "";
   throw new InputProblem(
     null,
@@ -217,6 +218,12 @@ function layoutOf(start: string, options: CsvOptions): Layout {
       `columns if there is no header (--columns key,value); it begins with: ${shortened(first)}`,
   );
 }
+
+const assignment = /^(?:export )?[A-Z_][A-Z\d_]*=/;
+
+/** Programs disagree about the quotes, comments and variables in such a file. */
+export const envProblem =
+  "looks like a .env file, which kv does not read; convert it to JSON with the parser of your program, such as dotenv";
 
 /** The layout if there is no header. Each line is a row then. */
 function layoutWith(columns: readonly string[], start: string, options: CsvOptions): Layout {

@@ -7,6 +7,8 @@
 
 import { KvError, type Client, type RawRequest } from "../../client/client.ts";
 import { denoWriteBytes, failedChecksIn, type DenoWrite } from "../../client/deno/atomic-write.ts";
+import { bytesIn, field, messageOf } from "../../client/deno/message.ts";
+import type { Result } from "../../server/store/failure.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import { answered, failureOf } from "../../node/outbound/answers.ts";
 import type { DataTarget } from "../../node/config/endpoints.ts";
@@ -43,7 +45,9 @@ export async function runDenoImport(options: DenoImport): Promise<never> {
     process.exit(exitCodes.done);
   }
   const progress = new TransferProgress();
-  const importer = new DenoImporter(await DenoTarget.find(target, database), database);
+  const found = await DenoTarget.find(target, database);
+  if (!found.ok) throw new StartError(found.detail, exitCodeOf(found));
+  const importer = new DenoImporter(found.target, database);
   const keep = cleanOnSignal(() => {
     progress.end();
     printStderr(`kv: stopped; ${importer.howToGoOn}`);
@@ -145,6 +149,14 @@ class DenoImporter {
   }
 }
 
+export async function hasDenoKeys(
+  target: DataTarget,
+  database: string,
+): Promise<Result<{ readonly hasKeys: boolean }>> {
+  const found = await DenoTarget.find(target, database);
+  return found.ok ? answered(async () => ({ hasKeys: await found.target.hasKeys() })) : found;
+}
+
 /** A Deno KV database of the cluster. */
 class DenoTarget {
   readonly #kv: Client;
@@ -158,18 +170,21 @@ class DenoTarget {
   }
 
   /** Asks for the metadata of the database, as every client of KV Connect does. */
-  static async find({ endpoints, keyspace }: DataTarget, database: string): Promise<DenoTarget> {
+  static async find(
+    { endpoints, keyspace }: DataTarget,
+    database: string,
+  ): Promise<Result<{ readonly target: DenoTarget }>> {
     const kv = directClient(endpoints, { keyspace, timeout: timeoutMs, eachNodeOnce: false });
     const path = database === "" ? "/" : `/deno/${encodeURIComponent(database)}`;
     const call = jsonPost(path, { supportedVersions: [2, 3] });
     const answer = await answered(() => kv.request(call));
-    if (!answer.ok) throw new StartError(answer.detail, exitCodeOf(answer));
+    if (!answer.ok) return answer;
     const metadata = JSON.parse(new TextDecoder().decode(answer.bytes)) as {
       readonly databaseId: string;
       readonly endpoints: readonly { readonly url: string }[];
     };
     const { pathname } = new URL(metadata.endpoints[0]?.url ?? "", `http://kv${path}`);
-    return new DenoTarget(kv, pathname, metadata.databaseId);
+    return { ok: true, target: new DenoTarget(kv, pathname, metadata.databaseId) };
   }
 
   /** Returns the numbers of the keys that exist already. Null if the write was done. */
@@ -177,14 +192,30 @@ class DenoTarget {
     message: Uint8Array,
     idempotencyKey: string | undefined,
   ): Promise<readonly number[] | null> {
+    const call = this.#call("atomic_write", message);
+    const once = idempotencyKey === undefined ? {} : { idempotencyKey };
+    return failedChecksIn((await this.#kv.request(call, once)).bytes);
+  }
+
+  async hasKeys(): Promise<boolean> {
+    // A `SnapshotRead` of one range, with its start, its end and its limit.
+    const range = messageOf([
+      field(1, Uint8Array.of(0)),
+      field(2, Uint8Array.of(255)),
+      field(3, 1),
+    ]);
+    const { bytes } = await this.#kv.request(
+      this.#call("snapshot_read", messageOf([field(1, range)])),
+    );
+    return bytesIn(bytes, 1).some((output) => bytesIn(output, 1).length > 0);
+  }
+
+  #call(action: string, body: Uint8Array): RawRequest {
     const headers = {
       "Content-Type": "application/x-protobuf",
       "x-denokv-version": "3",
       "x-denokv-database-id": this.#databaseId,
     };
-    const path = `${this.#path}/atomic_write`;
-    const call: RawRequest = { method: "POST", path, headers, body: message };
-    const once = idempotencyKey === undefined ? {} : { idempotencyKey };
-    return failedChecksIn((await this.#kv.request(call, once)).bytes);
+    return { method: "POST", path: `${this.#path}/${action}`, headers, body };
   }
 }

@@ -9,7 +9,8 @@ import { dateMsMax, dateMsMin } from "../../server/state/commands/dates.ts";
 import { ttlMsMax } from "../../server/state/commands/command.ts";
 import { compareKeys } from "../../server/state/commands/key-range.ts";
 import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
-import { dumpRecord, mayBeDump, plainAdvice } from "./dumps.ts";
+import { dumpRecord, mayBeDump, plainAdvice, storeResembling } from "./dumps.ts";
+import type { Existing } from "./batches.ts";
 import {
   InputProblem,
   keyNameOf,
@@ -34,7 +35,19 @@ export interface ReaderOptions {
   readonly wallMs: () => number;
   /** Whether a key with a date gets the time to live of its record instead. Default: false. */
   readonly holdsDates?: boolean;
+  /** Default: `replace`. */
+  readonly existing?: Existing;
+  /** What happens to a key of a lease whose remaining time is not known. Default: an error. */
+  readonly leased?: "keep" | "skip" | undefined;
+  /** The column or field with the time to live. */
+  readonly ttlColumn?: string | undefined;
+  /** Whether a column `ttl` of CSV is left out. Without this option and `ttlColumn`, such a column is an error. */
+  readonly skipsTtl?: boolean;
 }
+
+/** The fields that kv writes beside a value in its listings and watches, and that an import has no use for. */
+const ownFields = /^(?:revision|createRevision|dueInMs)$/;
+const eventFields = /^(?:type|last)$/;
 
 /** The first record decides where the values are. */
 export class EntryReader {
@@ -45,7 +58,15 @@ export class EntryReader {
   readonly #ignored = new Set<string>();
   /** Names of the fields that form the values, if there is no field with the value. */
   readonly #joined = new Set<string>();
-  readonly #counts = { leased: 0, expired: 0, expiring: 0, pastDate: 0, held: 0, ended: 0 };
+  readonly #counts = {
+    leased: 0,
+    expired: 0,
+    expiring: 0,
+    pastDate: 0,
+    held: 0,
+    ended: 0,
+    unleased: 0,
+  };
   readonly #repeats = new RepeatedKeys();
   /** The field that has given the first time to live. */
   #ttlName = "";
@@ -58,15 +79,25 @@ export class EntryReader {
   /** Whether all records with a date have the `ttlMs` that `--hold-dates` needs. */
   #canHoldDates = true;
   #hasValue: boolean | null = null;
+  /** Whether the current record comes from another store, whose leases and own fields are only reported. */
+  #isForeign = false;
 
   constructor(options: ReaderOptions) {
     this.#options = options;
   }
 
   /** Null if the key has expired. Throws an `InputProblem`. If no line identifies the record, the message has its number and shows it. */
-  read({ fields, firstLine: line, number, isPlain }: InputRecord): Exported | null {
+  read(input: InputRecord): Exported | null {
+    const { fields, firstLine: line, number } = input;
     try {
-      return this.#read(fields, isPlain);
+      const entry = this.#read(input);
+      const isRepeated = entry !== null && this.#repeats.add(entry.key);
+      // Of two equal names in an object, the parser keeps one value. So the cluster could not compare them.
+      if (isRepeated && line === null && this.#options.existing === "compare") {
+        const advice = "--replace keeps the last value";
+        throw new InputProblem(null, `repeats the key ${renderKey(entry.key)}; ${advice}`);
+      }
+      return entry;
     } catch (error) {
       if (!(error instanceof InputProblem)) throw error;
       const record = `; see record ${number}: ${shortened(stringifyJson(fields))}`;
@@ -74,9 +105,9 @@ export class EntryReader {
     }
   }
 
-  /** Remarks on guesses, and on input that was not stored as it was written. With `ifAbsent`, no value is replaced. */
-  notes({ ifAbsent = false } = {}): string[] {
-    const { leased, expired, expiring, pastDate, held, ended } = this.#counts;
+  /** Remarks on guesses, and on input that was not stored as it was written. */
+  notes(): string[] {
+    const { leased, expired, expiring, pastDate, held, ended, unleased } = this.#counts;
     const [stores, ignored, joined] = [this.#stores, this.#ignored, this.#joined].map(listed);
     const source = stores ? "" : `, because "${this.#ttlName}" is read as the time to live`;
     const lostDates = listed([...this.#ignored].filter((name) => dateName.test(name)));
@@ -94,7 +125,7 @@ export class EntryReader {
       joined && `each value is a JSON object of: ${joined}`,
       joinedTimes &&
         `the keys do not expire, because the values include ${joinedTimes}; if they must expire, name the field with the value: --value NAME`,
-      ...(ifAbsent ? [] : this.#repeats.notes()),
+      ...this.#repeats.notes(this.#options.existing ?? "replace"),
       expiring && `${counted(expiring, "key", "keys")} will expire${source}`,
       this.#doubtfulTime &&
         `the point in the time ${this.#doubtfulTime} is read as a decimal point`,
@@ -105,15 +136,18 @@ export class EntryReader {
       ended &&
         `${counted(ended, "key had no time left at the export and was", "keys had no time left at the export and were")} skipped; to keep such a key, remove its "ttlMs" and "kvExpiresAtMs"`,
       held && `${counted(held, "key has", "keys have")} a time to live in place of a date`,
+      unleased &&
+        `${counted(unleased, "key had a lease and was", "keys had leases and were")} skipped`,
       leased &&
         `${counted(leased, "key had a lease and has", "keys had leases and have")} no time to live now`,
     ].filter((note): note is string => Boolean(note));
   }
 
-  #read(fields: RecordFields, isPlain: boolean): Exported | null {
+  #read({ fields, isPlain, isRow }: InputRecord): Exported | null {
     const { names, wallMs } = this.#options;
     const [keyName, valueName] = [keyNameOf(names), names.value ?? "value"];
     const dumped = !isPlain && mayBeDump(names) ? dumpRecord(fields, wallMs()) : null;
+    this.#isForeign = dumped !== null || (!isRow && resemblesDump(fields));
     if (dumped === null) {
       const { [keyName]: key, ...others } = fields;
       if (!Object.hasOwn(fields, keyName)) throw missing(fields, keyName, "key");
@@ -124,9 +158,12 @@ export class EntryReader {
         throw missing(fields, valueName, "value");
       }
       this.#hasValue ??= hasValue || hasBytes;
+      if (!this.#hasValue && this.#options.ttlColumn !== undefined)
+        throw missing(fields, valueName, "value");
       if (!this.#hasValue) return this.#entry(key, this.#whole(others));
       const { [valueName]: _value, ...rest } = others;
-      return this.#dated(key, fields[valueName], rest);
+      const timed = this.#withTtlNamed(withOwnDate(rest), isRow === true);
+      return this.#withLeaseChecked(this.#dated(key, fields[valueName], timed), timed);
     }
     this.#stores.add(dumped.store);
     this.#hasValue ??= true;
@@ -136,6 +173,61 @@ export class EntryReader {
     }
     const { key, value, ...rest } = dumped.fields;
     return this.#single(key, value, rest);
+  }
+
+  /** A table may have a column `ttl` with another meaning, as DNS records do. So the user must say what it means. */
+  #withTtlNamed(fields: RecordFields, isRow: boolean): RecordFields {
+    const { ttlColumn, skipsTtl } = this.#options;
+    const name = Object.keys(fields).find(
+      (each) => each.toLowerCase() === ttlColumn?.toLowerCase(),
+    );
+    if (ttlColumn !== undefined && name === undefined && isRow) {
+      const names = listed(Object.keys(fields)) || "none";
+      throw new InputProblem(
+        null,
+        `has no column "${ttlColumn}" for --ttl-column (there are ${names})`,
+      );
+    }
+    if (name === "ttlMs" || name === "ttl") return fields;
+    const { ttl, ...others } = fields;
+    if (skipsTtl === true && isGiven(ttl)) this.#ignored.add("ttl");
+    else if (isGiven(ttl) && (isRow || name !== undefined)) {
+      const advice = "add --ttl-column ttl if the keys must expire, or --skip-ttl if not";
+      throw new InputProblem(null, `has a column "ttl"; ${advice}`);
+    }
+    if (name === undefined) return skipsTtl === true ? others : fields;
+    const { [name]: named, ...rest } = others;
+    return { ...rest, ttl: named };
+  }
+
+  /** Null if the key is skipped. */
+  #withLeaseChecked(entry: Exported | null, { lease }: RecordFields): Exported | null {
+    if (entry === null || !isGiven(lease) || this.#isForeign) return entry;
+    if (entry.ttlMs !== undefined || entry.expiresAtMs !== undefined) return entry;
+    const { leased } = this.#options;
+    if (leased === undefined) {
+      const advice = "add --keep-leased to store such keys without an expiry, or --skip-leased";
+      throw new InputProblem(null, `has a key of a lease, but not its remaining time; ${advice}`);
+    }
+    this.#counts[leased === "keep" ? "leased" : "unleased"]++;
+    return leased === "keep" ? entry : null;
+  }
+
+  /** Records the fields that are not stored. Throws an `InputProblem` unless the user has chosen the value. */
+  #leaveOut(fields: RecordFields): void {
+    const names = Object.keys(fields).filter((name) => isGiven(fields[name]));
+    for (const name of names) this.#ignored.add(name);
+    if (this.#isForeign || this.#options.names.value !== undefined) return;
+    const isOwn = (name: string): boolean =>
+      ownFields.test(name) || ("revision" in fields && eventFields.test(name));
+    const lost = names.filter((name) => !isOwn(name));
+    if (lost.length === 0) return;
+    const date = lost.find((name) => dateName.test(name));
+    const rename = date ? `rename ${date} to kvExpiresAtMs if the keys must expire then, or ` : "";
+    throw new InputProblem(
+      null,
+      `would lose ${listed(lost)}; ${rename}add --value value to import only the value`,
+    );
   }
 
   /** Reads a record that may have a date, which replaces its `ttlMs`. Null if the date has passed. */
@@ -173,8 +265,8 @@ export class EntryReader {
       ...(isBytes ? { value } : { valueBase64 }),
       ...(isGiven(ttlMs) && { ttl }),
     };
-    for (const [name, each] of Object.entries(lost)) if (isGiven(each)) this.#ignored.add(name);
-    if (isGiven(lease)) this.#counts.leased++;
+    this.#leaveOut(lost);
+    if (isGiven(lease) && this.#isForeign) this.#counts.leased++;
     const type = contentType === "" ? undefined : contentType;
     // An export always writes `contentType`.
     const isOfExport = isGiven(ttlMs) && contentType !== undefined;
@@ -232,7 +324,6 @@ export class EntryReader {
     const read = transactionOfJson({ then: [operation] });
     if (!read.ok) throw new InputProblem(null, `is wrong: ${this.#inNamesOfInput(read.detail)}`);
     const put = read.value.then[0] as Put;
-    this.#repeats.add(put.key);
     // An export writes null for a value without a type.
     return contentType === undefined ? { ...put, contentType: contentTypeOf(put.value) } : put;
   }
@@ -251,6 +342,18 @@ function missing(fields: RecordFields, name: string, flag: "key" | "value"): Inp
   const names = listed(Object.keys(fields)) || "none";
   const advice = `name the field with the ${flag}: --${flag} NAME (there are ${names})`;
   return new InputProblem(null, `has no field "${name}"; ${advice}`);
+}
+
+/** A file of Wrangler may have `metadata` as its only sign. */
+const resemblesDump = (fields: RecordFields): boolean =>
+  storeResembling(fields) !== null ||
+  ("metadata" in fields && Object.keys(fields).sort().join() === "key,metadata,value");
+
+/** A row of a listing of kv has its date in `expiresAtMs`. */
+function withOwnDate(fields: RecordFields): RecordFields {
+  if (!("createRevision" in fields && "expiresAtMs" in fields)) return fields;
+  const { expiresAtMs, ...others } = fields;
+  return { kvExpiresAtMs: expiresAtMs, ...others };
 }
 
 /** An empty cell of a table means that there is nothing. */
@@ -309,19 +412,27 @@ class RepeatedKeys {
   #replaced = 0;
   #example: string | null = null;
 
-  add(key: string): void {
+  /** Returns whether the key is known to be repeated. */
+  add(key: string): boolean {
     this.#isAscending &&= compareKeys(this.#last, key) < 0;
     this.#last = key;
     if (this.#keys.has(key)) {
       this.#replaced++;
       this.#example ??= key;
-      return;
+      return true;
     }
     this.#keyLengths += key.length;
     if (this.#keyLengths <= knownKeysLengthMax) this.#keys.add(key);
+    return false;
   }
 
-  notes(): string[] {
+  notes(existing: Existing): string[] {
+    if (existing === "skip") return [];
+    if (existing === "compare") {
+      const rule = "without --replace, a later line with another value is an error";
+      const example = this.#example;
+      return example === null ? [] : [`keys are repeated, such as ${renderKey(example)}: ${rule}`];
+    }
     const notes: string[] = [];
     const advice = "each key keeps the last one";
     if (this.#example !== null) {

@@ -11,8 +11,13 @@ import { exitCodeOf, StartError } from "../../node/process/exit.ts";
 import { printStderr } from "../../node/process/output.ts";
 import type { RemoteStore } from "../remote/remote-store.ts";
 
+export interface Cut {
+  readonly revisions: number[];
+  readonly isConsistent: boolean;
+}
+
 /** Throws a `StartError` if a shard does not serve. Warns if the revisions may be no consistent cut. */
-export async function cutOf(shards: readonly RemoteStore[], prefix: string): Promise<number[]> {
+export async function cutOf(shards: readonly RemoteStore[], prefix: string): Promise<Cut> {
   const clients = shards.map(({ client }) => client);
   const window = new CutWindow(clients, prefix);
   const read = async (): Promise<number[]> => {
@@ -22,13 +27,13 @@ export async function cutOf(shards: readonly RemoteStore[], prefix: string): Pro
   };
   const [start, chosen, end] = [await read(), await read(), await read()];
   try {
-    return firstCutFrom(chosen, await window.steps(start, end));
+    return { revisions: firstCutFrom(chosen, await window.steps(start, end)), isConsistent: true };
   } catch (error) {
     if (!KvError.is(error)) throw error;
     printStderr(
       `kv: warning: the export may be no consistent cut, because the newest changes cannot be watched (${error.message}); ` +
-        "if objects send messages between shards, export again",
+        "export again, or import with --accept-loss",
     );
-    return chosen;
+    return { revisions: chosen, isConsistent: false };
   }
 }

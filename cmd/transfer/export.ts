@@ -1,12 +1,12 @@
 /**
  * `kv export`: prints all keys with a prefix as lines of JSON. Rows are read in pages, so memory is bounded.
  * All pages of a shard are of one instant (`export-pages.ts`). Several shards are printed one after the other, and their
- * instants are a consistent cut (`export-cut.ts`).
+ * instants are a consistent cut (`export-cut.ts`). Marks in the first and the last line tell an import that the export is
+ * whole (`export-marks.ts`).
  */
 
 import { shardOfKey, shardOfSelection } from "../../client/wire/shard-key.ts";
-import { sendOperation } from "../../server/api/operations/sending.ts";
-import { readSeriesNames } from "../../server/features/series/commands.ts";
+import { creationCommand } from "../../server/features/indexes/index-text.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import type { Status } from "../../server/store/store.ts";
 import { wholeNumber } from "../../node/config/flag-parsers.ts";
@@ -16,7 +16,7 @@ import { ReadProgress } from "../remote/read-progress.ts";
 import type { RemoteStore } from "../remote/remote-store.ts";
 import { patientStore } from "./patient-store.ts";
 import { StoreRefused } from "./batches.ts";
-import { entryOfRow, lineOf, type Exported } from "./entry.ts";
+import { entryOfRow } from "./entry.ts";
 import { cutOf } from "./export-cut.ts";
 import { ExportPages } from "./export-pages.ts";
 import { JobClock } from "./jobs.ts";
@@ -29,7 +29,11 @@ import {
 } from "../../node/config/endpoints.ts";
 import { subcommand } from "../command-line/subcommand.ts";
 import { failureReason } from "../../server/store/failure.ts";
-import { indexCommands } from "./index-commands.ts";
+import { ExportLines } from "./export-lines.ts";
+import { indexesOf } from "./indexes.ts";
+import { LeaseTimes } from "./lease-times.ts";
+import { leftOut, type Skipped } from "./left-out.ts";
+import { isReceipt } from "./receipts.ts";
 
 /** The last line of an export that cannot be completed. It is not JSON, so that no program takes the file for a whole one. */
 const incompleteLine = "kv export has failed here, and this file is incomplete\n";
@@ -44,6 +48,8 @@ export const exportCommand = subcommand({
       value: "REVISION",
       help: "Export the keys as they were at this revision, or at one for each shard",
     },
+    "skip-series": { help: "Export the keys although the prefix also has series" },
+    "skip-deno-kv": { help: "Export the keys although there is a database of Deno KV" },
     ...keyspaceFlags,
     ...connectionFlags,
   },
@@ -52,7 +58,11 @@ export const exportCommand = subcommand({
     const parse = (each: string): number => wholeNumber(0)({ text: each, from: "--revision" });
     return runExport(
       prefix,
-      { after, revisions: text?.split(",").map(parse) },
+      {
+        after,
+        revisions: text?.split(",").map(parse),
+        skipped: { series: flags["skip-series"] === true, denoKv: flags["skip-deno-kv"] === true },
+      },
       dataTargetOf(flags),
     );
   },
@@ -66,7 +76,7 @@ interface Start {
 
 async function runExport(
   prefix: string,
-  { after, revisions }: Start,
+  { after, revisions, skipped }: Start & { readonly skipped: Skipped },
   target: DataTarget,
 ): Promise<never> {
   if (after !== undefined && !after.startsWith(prefix)) {
@@ -75,8 +85,14 @@ async function runExport(
   const { store, statuses } = await patientStore(target);
   const hasHistory = statuses.some(keepsHistory);
   const stores = await storesToExport(store, prefix, { after, revisions });
-  const needsCut = stores.length > 1 && after === undefined && revisions === undefined;
-  const cut = needsCut ? await cutOf(stores, prefix) : undefined;
+  const has = (feature: string): boolean =>
+    statuses.some(({ features }) => features?.includes(feature) === true);
+  const left = await leftOut(store, { target, prefix, has, skipped });
+  const indexes = has("indexes") ? await indexesOf(store, prefix) : [];
+  const needsCut = stores.length > 1 && revisions === undefined;
+  const chosen = needsCut && after === undefined ? await cutOf(stores, prefix) : undefined;
+  const cut = chosen?.revisions;
+  const lacksCut = needsCut && chosen?.isConsistent !== true;
   const isOfEach = revisions !== undefined && revisions.length > 1;
   // `--after` leaves out the first shards.
   const asked = isOfEach ? revisions.slice(-stores.length) : revisions;
@@ -92,15 +108,13 @@ async function runExport(
   );
   const progress = new TransferProgress(!process.stdout.isTTY);
   const search = new ReadProgress("text");
-  let last = after ?? null;
-  let count = 0;
-  let leased = 0;
-  const clock = new JobClock(store);
-  /** The pages of the shard that has the key `last`. */
-  let ofLast = shards[0];
+  const lines = new ExportLines({ after, isInconsistent: lacksCut || undefined });
+  const [clock, leases] = [new JobClock(store), new LeaseTimes(store)];
+  /** The pages of the shards that have the last printed key, and the key that is held back. */
+  let [ofLast, ofHeld] = [shards[0], shards[0]];
   try {
     for (const [at, pages] of shards.entries()) {
-      let start = at === 0 ? last : null;
+      let start = at === 0 ? (after ?? null) : null;
       do {
         const page = await pages.pageAfter(start);
         start = page.more ? page.last : null;
@@ -109,13 +123,16 @@ async function runExport(
           continue;
         }
         search.clear();
-        const rows: Exported[] = [];
-        for (const row of page.rows) rows.push(await clock.exported(entryOfRow(row)));
-        if (!(await write(process.stdout, rows.map(lineOf).join("")))) process.exit();
-        count += rows.length;
-        leased += rows.filter(({ lease }) => lease !== undefined).length;
-        [last, ofLast] = [rows.at(-1)?.key ?? last, pages];
-        progress.show(() => `${counted(count, "key", "keys")} …`);
+        const entries = [];
+        for (const row of page.rows.filter((each) => !isReceipt(each)))
+          entries.push(await leases.exported(await clock.exported(entryOfRow(row))));
+        let text = "";
+        for (const entry of entries) {
+          text += lines.add(entry);
+          [ofLast, ofHeld] = [ofHeld, pages];
+        }
+        if (!(await write(process.stdout, text))) process.exit();
+        progress.show(() => `${counted(lines.count, "key", "keys")} …`);
       } while (start !== null);
     }
   } catch (error) {
@@ -124,24 +141,28 @@ async function runExport(
     if (!(error instanceof StoreRefused)) throw error;
     const revision = ofLast?.revision;
     const ofAll = revision === undefined ? undefined : isOfEach ? revisions : cut;
+    const [last, count] = [lines.last ?? after ?? null, lines.count];
     throw await stopped(error, { last, count, revision: ofAll?.join() ?? revision });
   }
   search.clear();
   progress.end();
-  if (shards.some(({ isMixed }) => isMixed)) {
+  const isMixed = shards.some((pages) => pages.isMixed);
+  const end = lines.end({
+    indexes: indexes.length > 0 ? indexes : undefined,
+    isInconsistent: lacksCut || isMixed || undefined,
+  });
+  if (!(await write(process.stdout, end))) process.exit();
+  if (isMixed) {
     printStderr(
-      "kv: the export is not of one instant, because the nodes keep no history: they are of an older version, or run with --history off",
+      "kv: the export is not of one instant, because the nodes keep no history: they are of an older version, or run with --history off; its import needs --accept-loss",
     );
   }
-  if (leased > 0) {
-    const belong = counted(leased, "key belongs to a lease", "keys belong to leases");
-    printStderr(`kv: ${belong}; an import stores such keys without a time to live`);
-  }
-  const left = await leftOut(store, prefix, statuses);
   if (left.length > 0) printStderr(`kv: left out: ${left.join(", ")}; kv backup has all data`);
-  if (statuses.some(({ features }) => features?.includes("indexes")))
-    for (const line of await indexCommands(store, prefix)) printStderr(line);
-  printStderr(`(${counted(count, "key", "keys")})`);
+  if (lines.count === 0 && indexes.length > 0) {
+    printStderr("kv: left out: indexes, because an export without keys has no line for them:");
+    for (const index of indexes) printStderr(`  ${creationCommand(index)}`);
+  }
+  printStderr(`(${counted(lines.count, "key", "keys")})`);
   process.exit(exitCodes.done);
 }
 
@@ -203,25 +224,4 @@ async function stopped(
   const advice =
     last === null ? "try again" : `continue with --after '${last.replaceAll("'", "'\\''")}'${at}`;
   return new StartError(`${message}; ${done}; ${advice}`, code);
-}
-
-/** The data below `prefix` that is not in keys. A node does not tell which databases of Deno KV it has. */
-async function leftOut(
-  store: RemoteStore,
-  prefix: string,
-  statuses: readonly Status[],
-): Promise<string[]> {
-  const has = (feature: string): boolean =>
-    statuses.some(({ features }) => features?.includes(feature) === true);
-  const firstName = { names: true, prefix, limit: 1 };
-  const series = has("series") ? await sendOperation(store, readSeriesNames, firstName) : null;
-  const isOfDeno =
-    store.layout === null && (prefix.startsWith("deno/") || "deno/".startsWith(prefix));
-  return [
-    ...(series?.ok === true && series.answer.names.length > 0 ? ["series"] : []),
-    ...(has("deno-kv") && isOfDeno ? ["any databases of Deno KV (except their queues)"] : []),
-    ...(has("tokens") && prefix === ""
-      ? ["any tokens, leases, locks and results for idempotency keys"]
-      : []),
-  ];
 }

@@ -3,8 +3,9 @@
  *
  *   bytes ──text-source──> text ──json-records or csv-records──> records ──entry-reader──> keys ──batches──> cluster
  *
- * Without shards, a batch is one transaction, so it is stored as a whole or not at all. Wrong input ends the import after the
- * keys before it are stored, and the message says how to continue. To import a line twice changes nothing.
+ * A file is read twice. The first pass only checks it, so a wrong or incomplete file changes nothing. A pipe gets the same
+ * checks while its keys are stored, and the message says how to continue. Jobs and pending calls are stored last, after all
+ * checks. To import a line with a key twice changes nothing.
  */
 
 import { createReadStream, statSync } from "node:fs";
@@ -16,13 +17,13 @@ import { exitCodeOf, exitCodes, StartError, UsageError } from "../../node/proces
 import { standardInputName } from "../../node/process/input.ts";
 import { cleanOnSignal } from "../process/interruption.ts";
 import { printStderr, write } from "../../node/process/output.ts";
-import { BatchWriter, StoreRefused, type Batches } from "./batches.ts";
-import { csvRecords, withStart } from "./csv-records.ts";
+import { BatchWriter, StoreRefused, type Batches, type Existing } from "./batches.ts";
+import { csvRecords, envProblem, withStart } from "./csv-records.ts";
 import { isSqlite } from "./deno-file.ts";
 import { runDenoImport } from "./deno-import.ts";
 import { withDumpDetected, withDumpReported } from "./dump-detection.ts";
 import { mayBeDump } from "./dumps.ts";
-import { EntryReader } from "./entry-reader.ts";
+import { EntryReader, type ReaderOptions } from "./entry-reader.ts";
 import { InputProblem, lineOf, type EntryNames, type Exported } from "./entry.ts";
 import { JobWriter } from "./jobs.ts";
 import { jsonRecords, type InputRecord } from "./json-records.ts";
@@ -34,7 +35,11 @@ import { TextSource } from "./text-source.ts";
 import { requireKeyspace } from "../remote/keyspace-store.ts";
 import { QueueRenames } from "./queue-renames.ts";
 import { UnfitObjects } from "./unfit-objects.ts";
-import { UnfitQueueFilter } from "./unfit-queues.ts";
+import { UnfitQueues } from "./unfit-queues.ts";
+import { MarkReader } from "./export-marks.ts";
+import { createIndexes } from "./indexes.ts";
+import { Receipts } from "./receipts.ts";
+import { TargetQueues } from "./target-queues.ts";
 import { importFlags, type ImportFlags } from "./import-command.ts";
 
 export interface RecordOptions {
@@ -135,35 +140,137 @@ export async function runImport(
   if (flags.database !== undefined) {
     throw new UsageError(`--database is for files of Deno KV, and ${shown} is not one`);
   }
+  if (flags.format === undefined && /\.env$|(?:^|[\\/])\.env\.(?!json|[ct]sv)[\w.]+$/.test(name))
+    throw new UsageError(`${shown} ${envProblem}`);
+  for (const [one, other] of exclusiveFlags) {
+    if (flags[one] && flags[other])
+      throw new UsageError(`--${one} and --${other} exclude each other; give one of them`);
+  }
+  return importText({ name, shown, flags }, target);
+}
+
+const exclusiveFlags = [
+  ["replace", "if-absent"],
+  ["keep-leased", "skip-leased"],
+] as const;
+
+interface Input {
+  readonly name: string;
+  /** The name for messages. */
+  readonly shown: string;
+  readonly flags: ImportFlags;
+}
+
+const existingOf = (flags: ImportFlags): Existing =>
+  flags.replace ? "replace" : flags["if-absent"] ? "skip" : "compare";
+
+const renamesOf = (flags: ImportFlags): QueueRenames =>
+  new QueueRenames(flags["rename-queue"]?.split("\0") ?? [], flags.prefix);
+
+function readerOptions(flags: ImportFlags, options: RecordOptions): ReaderOptions {
+  return {
+    ...options,
+    holdsDates: flags["hold-dates"] === true,
+    existing: existingOf(flags),
+    leased: flags["keep-leased"] ? "keep" : flags["skip-leased"] ? "skip" : undefined,
+    ttlColumn: flags["ttl-column"],
+    skipsTtl: flags["skip-ttl"] === true,
+  };
+}
+
+/** One reading of the input, with everything that it learns about the input as a whole. */
+class Pass {
+  readonly source: TextSource;
+  readonly reader: EntryReader;
+  readonly renames: QueueRenames;
+  readonly marks: MarkReader;
+  readonly queues: UnfitQueues;
+  readonly receipts = new Receipts();
+  recordCount = 0;
+  readonly #options: RecordOptions;
+
+  constructor({ name, flags }: Input, options: RecordOptions, layout: ShardLayout | null) {
+    this.#options = options;
+    this.source = new TextSource(bytesOf(name), encodingOf(flags));
+    this.reader = new EntryReader(readerOptions(flags, options));
+    this.renames = renamesOf(flags);
+    this.queues = new UnfitQueues(layout, this.renames);
+    this.marks = new MarkReader({
+      isPartial: flags.partial === true || options.fromLine > 1,
+      acceptsLoss: flags["accept-loss"] === true,
+    });
+  }
+
+  /** Calls `take` with each key. Throws an `InputProblem`. */
+  async read(take: (entry: Exported, line: number | null) => Promise<void> | void): Promise<void> {
+    for await (const record of recordsOf(this.source, this.#options)) {
+      this.recordCount++;
+      const entry = this.reader.read(this.marks.read(record));
+      if (entry === null) continue;
+      const put = this.renames.row(entry);
+      this.queues.add(put);
+      this.receipts.add(put);
+      await take(put, record.firstLine);
+    }
+    this.marks.requireWhole();
+  }
+
+  requireFittingQueues(): void {
+    const { problem } = this.queues;
+    if (problem !== null) throw new InputProblem(null, `does not fit the shards: ${problem}`);
+  }
+}
+
+async function importText(input: Input, target: DataTarget): Promise<never> {
+  const { name, shown, flags } = input;
+  const isDry = flags["dry-run"] === true;
   let isUndecoded = false;
   const options = recordOptions(flags, name, () => (isUndecoded = true));
-  const source = new TextSource(bytesOf(name), encodingOf(flags));
-  const renames = new QueueRenames(flags["rename-queue"]?.split("\0") ?? [], flags.prefix);
+  // Wrong flags are reported before the cluster is asked.
+  encodingOf(flags);
+  renamesOf(flags);
   const store = isDry ? null : (await patientStore(target)).store;
   const layout = store === null ? await layoutForDryRun(target) : store.layout;
   const objects = new UnfitObjects(layout);
-  const ifAbsent = flags["if-absent"] === true;
-  if (isDry && ifAbsent)
+  if (isDry && flags["if-absent"])
     options.note(
       "--dry-run reads no stored keys, so it also prints keys that --if-absent would skip",
     );
-  const keys = store && new BatchWriter(store, layout, { ifAbsent });
-  const batches = store && keys ? new JobWriter(store, keys, Date.now) : new Printer();
-  const calls = new PendingCallWriter(batches, flags["only-calls"] === true);
-  const writer = new UnfitQueueFilter(calls, layout, { isDry, renames });
+  const queues = store && new TargetQueues(store);
+  const keys = store && new BatchWriter(store, layout, { existing: existingOf(flags) });
+  const jobs =
+    store && keys && queues && new JobWriter(store, keys, { target: queues, wallMs: Date.now });
+  const onlyCalls = flags["only-calls"] === true;
+  const writer = new PendingCallWriter(jobs ?? new Printer(), onlyCalls);
   const progress = new TransferProgress(!isDry || !process.stdout.isTTY);
-  const size = isStandard ? 0 : (statSync(name, { throwIfNoEntry: false })?.size ?? 0);
-  const reader = new EntryReader({ ...options, holdsDates: flags["hold-dates"] === true });
+  const size = sizeOfFile(name);
+  const pass = new Pass(input, options, layout);
   const printNotes = (): void => {
-    for (const note of [
-      ...reader.notes({ ifAbsent }),
-      ...batches.notes(),
-      ...(keys?.notes() ?? []),
-      ...objects.notes(),
-      ...writer.notes(),
-    ])
-      printStderr(`kv: ${note}`);
+    for (const each of [pass.reader, jobs, keys, objects])
+      for (const note of each?.notes() ?? []) options.note(note);
   };
+  /** The steps that need the whole input. They may be repeated. */
+  const accept = async (read: Pass): Promise<void> => {
+    if (store === null || queues === null || onlyCalls) return;
+    read.requireFittingQueues();
+    if (!flags.again) await read.receipts.requireFirstTime(store, queues);
+    if (flags["skip-indexes"]) return;
+    const { prefix } = options.names;
+    const indexes = read.marks.indexes.map((each) => ({ ...each, prefix: prefix + each.prefix }));
+    await createIndexes(store, indexes);
+  };
+  if (!isDry && size !== null) {
+    const check = new Pass(input, { ...options, note() {}, noteUndecoded() {} }, layout);
+    const text = (): string =>
+      `checking ${progressText(check.recordCount, check.source.bytesRead, size)}`;
+    try {
+      await check.read(() => progress.show(text));
+      await accept(check);
+    } catch (error) {
+      progress.end();
+      throw unstarted(error, shown, "nothing was imported");
+    }
+  }
   const keep = cleanOnSignal(() => {
     progress.end();
     printNotes();
@@ -171,45 +278,65 @@ export async function runImport(
   });
   /** A document is checked as a whole before its first key is stored. */
   const checked: Exported[] = [];
-  let isEmpty = true;
   try {
-    for await (const record of recordsOf(source, options)) {
-      isEmpty = false;
-      const entry = reader.read(record);
-      const { firstLine } = record;
-      if (entry === null) continue;
-      const put = renames.row(entry);
+    await pass.read(async (put, line) => {
+      if (!isDry) pass.requireFittingQueues();
       objects.add(put);
-      if (firstLine === null) checked.push(put);
-      else await writer.add(put, firstLine);
-      progress.show(() => progressText(writer.count, source.bytesRead, size));
-    }
+      if (line === null) checked.push(put);
+      else await writer.add(put, line);
+      progress.show(() => progressText(writer.count, pass.source.bytesRead, size ?? 0));
+    });
+    await accept(pass);
     for (const put of checked) {
       await writer.add(put, null);
       progress.show(() => progressText(writer.count, writer.count, checked.length));
     }
+    await keys?.flush();
+    // A job or a message of the input may have caused the newer values.
+    requireEqualValues(keys);
+    if (store !== null && !onlyCalls) await pass.receipts.store(store);
     await writer.finish();
+    requireEqualValues(keys);
   } catch (error) {
     progress.end();
-    const explanation = await explained(error, { shown, writer, isDry });
+    const explanation = isDry
+      ? unstarted(error, shown, "nothing was stored")
+      : await explained(error, { shown, writer, keys, jobs });
     // The notes concern the keys that are stored too.
-    if (writer.count > 0) printNotes();
+    if (writer.count > 0 || keys?.differing) printNotes();
     throw explanation;
   }
   keep();
   progress.end();
   printNotes();
+  const { renames, queues: unfit } = pass;
+  if (unfit.problem !== null) options.note(`warning: an import would fail: ${unfit.problem}`);
   for (const note of renames.notes()) options.note(note);
   if (renames.unused.length > 0 && options.names.prefix !== "")
     options.note("the names in --rename-queue must include the text of --prefix");
-  if (isEmpty) printStderr(`kv: ${shown} has no keys from line ${options.fromLine} on`);
+  if (pass.recordCount === 0) options.note(`${shown} has no keys from line ${options.fromLine} on`);
   const summary = counted(writer.count, "key", "keys");
   if (isDry) printStderr(`(${summary}; nothing was stored)`);
   else await write(process.stdout, `imported ${summary}\n`);
   if (isUndecoded)
     printStderr(`kv: nothing was decoded; if ${shown} is a dump, import it with --format dump`);
-  if (writer.problem !== null) throw new UsageError(writer.problem);
   process.exit(exitCodes.done);
+}
+
+function requireEqualValues(keys: BatchWriter | null): void {
+  if (keys === null || keys.differing === 0) return;
+  const kept = counted(keys.differing, "key was", "keys were");
+  throw new StartError(
+    `${kept} not imported; import again with --replace to overwrite existing keys, or with --if-absent to keep them`,
+    exitCodes.refused,
+  );
+}
+
+/** Null if the input cannot be read twice. On some systems, all readers of `/dev/stdin` share one position. */
+function sizeOfFile(name: string): number | null {
+  if (name === standardInputName || /^\/dev\/(?:stdin|fd\/)/.test(name)) return null;
+  const found = statSync(name, { throwIfNoEntry: false });
+  return found?.isFile() ? found.size : null;
 }
 
 /** A dry run needs no cluster, so a failure is only a note. */
@@ -295,13 +422,9 @@ class Printer implements Batches {
   }
 
   async flush(): Promise<void> {}
-
-  notes(): string[] {
-    return [];
-  }
 }
 
-function howToGoOn({ count, line, hasOnlyCallsLeft }: UnfitQueueFilter, first = ""): string {
+function howToGoOn({ count, line, hasOnlyCallsLeft }: PendingCallWriter, first = ""): string {
   const done = `${counted(count, "key was", "keys were")} imported`;
   if (hasOnlyCallsLeft) return `${done}; ${first}continue with --only-calls`;
   return `${done}; ${first}${line === null ? "import again" : `continue with --from-line ${line}`}`;
@@ -316,30 +439,42 @@ const firstSteps: Partial<Record<Failure["code"], string>> = {
   no_space: "make room, and ",
 };
 
-const refused = ({ message, failure }: StoreRefused, writer: UnfitQueueFilter): StartError =>
+const refused = ({ message, failure }: StoreRefused, writer: PendingCallWriter): StartError =>
   new StartError(`${message}; ${howToGoOn(writer, firstSteps[failure.code])}`, exitCodeOf(failure));
 
-/** Stores the keys before wrong input, and returns the error for the user. */
-async function explained(
-  error: unknown,
-  { shown, writer, isDry }: { shown: string; writer: UnfitQueueFilter; isDry: boolean },
-): Promise<unknown> {
-  if (error instanceof StoreRefused) return refused(error, writer);
+/** The error for the user if the import cannot continue at a line. `result` says what was stored. */
+function unstarted(error: unknown, shown: string, result: string): unknown {
+  if (error instanceof StoreRefused)
+    return new StartError(`${error.message}; ${result}`, exitCodeOf(error.failure));
   const { code, syscall } = error as NodeJS.ErrnoException;
   if (typeof code === "string" && syscall !== undefined) {
     return new UsageError(`${shown} cannot be read (${code}); give a readable file`);
   }
   if (!(error instanceof InputProblem)) return error;
+  const place = error.line === null ? shown : `${shown}: line ${error.line}`;
+  return new UsageError(`${place} ${error.message}; ${result}`);
+}
+
+interface Stopped {
+  readonly shown: string;
+  readonly writer: PendingCallWriter;
+  readonly keys: BatchWriter | null;
+  readonly jobs: JobWriter | null;
+}
+
+/** Stores the keys before a wrong line, but no jobs, and returns the error for the user. */
+async function explained(error: unknown, { shown, writer, keys, jobs }: Stopped): Promise<unknown> {
+  if (error instanceof StoreRefused) return refused(error, writer);
+  if (!(error instanceof InputProblem) || error.line === null) {
+    const some = `${counted(writer.count, "key was", "keys were")} imported, but no jobs or messages`;
+    return unstarted(error, shown, writer.count === 0 ? "nothing was imported" : some);
+  }
   try {
-    await writer.flush();
+    await keys?.flush();
   } catch (other) {
     return other instanceof StoreRefused ? refused(other, writer) : other;
   }
-  const { line, message } = error;
-  if (line === null) return new UsageError(`${shown} ${message}; nothing was imported`);
-  const where = `${shown}: line ${line} ${message}`;
-  if (isDry) return new UsageError(`${where}; nothing was stored`);
   const before = counted(writer.count, "key before it was", "keys before it were");
-  const next = writer.firstLineFor(line) ?? line;
-  return new UsageError(`${where}; ${before} imported; continue with --from-line ${next}`);
+  const next = writer.firstLineFor(jobs?.firstHeldLine ?? error.line) ?? error.line;
+  return unstarted(error, shown, `${before} imported; continue with --from-line ${next}`);
 }

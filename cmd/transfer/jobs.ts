@@ -13,6 +13,7 @@ import { counted } from "../../server/store/format/counted.ts";
 import {
   dueKey,
   failedQueue,
+  isInGroupLane,
   isWallLane,
   jobOfKey,
   jobValueKey,
@@ -30,7 +31,7 @@ import { renderKey } from "../../server/store/format/terminal-text.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused, type Batches } from "./batches.ts";
 import type { Exported } from "./entry.ts";
-import { TargetQueues, type JobStore, type QueueContent } from "./target-queues.ts";
+import type { JobStore, QueueContent, TargetQueues } from "./target-queues.ts";
 
 interface JobKey extends TokenParts {
   readonly queue: string;
@@ -140,11 +141,15 @@ export class JobWriter implements Batches {
   /** Jobs that the cluster had already, and jobs whose remaining time is not known. */
   readonly #counts = { kept: 0, untimed: 0 };
 
-  constructor(store: JobStore, batches: Batches, wallMs: () => number) {
+  constructor(
+    store: JobStore,
+    batches: Batches,
+    { target, wallMs }: { readonly target: TargetQueues; readonly wallMs: () => number },
+  ) {
     this.#store = store;
     this.#batches = batches;
     this.#clock = new JobClock(store);
-    this.#target = new TargetQueues(store);
+    this.#target = target;
     this.#wallMs = wallMs;
   }
 
@@ -152,8 +157,13 @@ export class JobWriter implements Batches {
     return this.#batches.count;
   }
 
+  /** The line of the first job that is not stored yet. */
+  get firstHeldLine(): number | null {
+    return this.#held[0]?.line ?? null;
+  }
+
   get line(): number | null {
-    const [held, pending] = [this.#held[0]?.line ?? this.#checkedLine, this.#batches.line];
+    const [held, pending] = [this.firstHeldLine ?? this.#checkedLine, this.#batches.line];
     return held === null ? pending : Math.min(held, pending ?? held);
   }
 
@@ -171,9 +181,6 @@ export class JobWriter implements Batches {
       this.#keptValueKeys.has(jobValueKey(each, page?.id ?? ""));
     if (page !== null && [queue, failedQueue(queue)].some(isKept)) return;
     this.#checkedLine = line;
-    const detail = partedChildText(entry, this.#store.layout);
-    if (detail !== null)
-      throw new StoreRefused({ ok: false, code: "conflict", detail, outcome: "not_applied" });
     if (page !== null || (job !== null && usesSteps(jobStateIn(entry.value))))
       await this.#target.requireSteps(queue);
     const isNewer =
@@ -202,7 +209,9 @@ export class JobWriter implements Batches {
     await this.#batches.flush();
     const wallMs = this.#wallMs();
     const known = new Map<string, QueueContent>();
-    for (const [at, job] of this.#held.entries()) {
+    // A group releases a waiting job as soon as it has room. So the jobs that count for its limit are stored first.
+    const rank = ({ lane }: HeldJob): number => Number(isInGroupLane(lane));
+    for (const [at, job] of this.#held.toSorted((a, b) => rank(a) - rank(b)).entries()) {
       const content = known.get(job.queue) ?? (await this.#target.contentOf(job.queue));
       known.set(job.queue, content);
       const { ids, groupLanes } = content;

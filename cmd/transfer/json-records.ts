@@ -20,6 +20,8 @@ export interface InputRecord {
   readonly number?: number;
   /** Whether the record is never taken for one of another store. */
   readonly isPlain: boolean;
+  /** Whether the record is a row of CSV. */
+  readonly isRow?: true;
 }
 
 /** Maximum characters of one line. A value of maximum size fits, even if each of its bytes is escaped. */

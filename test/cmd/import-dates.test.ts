@@ -12,8 +12,8 @@ const [pastMs, futureMs] = [importWallMs - 1, importWallMs + 5_000];
 const line = (key: string, expiresAtMs: number, ttlMs = 60_000): string =>
   lineOf({ key, value: Buffer.from("v"), contentType: null, ttlMs, expiresAtMs });
 
-async function deadlinesIn(input: string, holdsDates = false) {
-  const { puts, notes } = await readImport(input, { holdsDates });
+async function deadlinesIn(input: string, holdsDates = false, value?: string) {
+  const { puts, notes } = await readImport(input, { holdsDates, ...(value && { value }) });
   return { keys: puts.map(({ key, ttlMs, expiresAtMs }) => [key, ttlMs, expiresAtMs]), notes };
 }
 
@@ -55,7 +55,9 @@ test("CSV and a listing keep a date too", async () => {
 });
 
 test("the columns expiresAt and expiresAtMs of an application delete nothing", async () => {
-  assert.equal(await deadlinesIn(`key,value,expiresAt,expiresAtMs\na,v,${pastMs},${pastMs}\n`), {
+  const input = `key,value,expiresAt,expiresAtMs\na,v,${pastMs},${pastMs}\n`;
+  assert.match(await importProblem(input), /^2 would lose expiresAt, expiresAtMs; rename/);
+  assert.equal(await deadlinesIn(input, false, "value"), {
     keys: [["a", undefined, undefined]],
     notes: [
       "not imported, because there is a value: expiresAt, expiresAtMs",
@@ -86,7 +88,7 @@ test("a wrong date is an error, and does not count as past", async () => {
 });
 
 const withDate = (date: string | number, column = "kvExpiresAtMs") =>
-  deadlinesIn(`key,value,${column}\na,v,${date}\n`);
+  deadlinesIn(`key,value,${column}\na,v,${date}\n`, false, "value");
 
 test("a date may be ISO 8601, or a number with all its digits", async () => {
   for (const date of ["2030-01-31T12:00:00Z", "2030-01-31T13:00+01:00", "1.896091200000E+12"])

@@ -253,7 +253,10 @@ test("JSON that is no dump is refused by name with --format dump, and read witho
     await importedPairs('{"header":{"title":"x"},"count":1}'),
     'header={"title":"x"} count=1',
   );
-  assert.is(await importedPairs("key,value,mod_revision,expiration\nYQ==,1,2,3"), "YQ===1");
+  assert.is(
+    await importedPairs("key,value,mod_revision,expiration\nYQ==,1,2,3", { value: "value" }),
+    "YQ===1",
+  );
 });
 
 test("a list of records inside an object is found, and the rest is reported", async () => {

@@ -14,6 +14,8 @@ interface Given extends Partial<RecordOptions> {
   readonly value?: string;
   readonly prefix?: string;
   readonly holdsDates?: boolean;
+  readonly ttlColumn?: string;
+  readonly leased?: "keep";
 }
 
 interface Read {
@@ -39,7 +41,7 @@ export async function readImport(
   const none = { format: undefined, separator: undefined, columns: undefined, fromLine: 1 };
   const source = new TextSource(cut(Buffer.from(input), chunkBytes), given.encoding);
   const wallMs = (): number => importWallMs;
-  const reader = new EntryReader({ names, wallMs, holdsDates: given.holdsDates === true });
+  const reader = new EntryReader({ ...given, names, wallMs });
   const puts: Exported[] = [];
   for await (const record of recordsOf(source, {
     ...none,

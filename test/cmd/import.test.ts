@@ -85,9 +85,10 @@ test("a table without a column for the value gives objects", async () => {
   );
 });
 
-test("leases, and columns without a meaning, are reported", async () => {
+test("leases and columns that the flags leave out are reported", async () => {
   const { puts, notes } = await readImport(
     '{"key":"a","value":"1","lease":7,"revision":9,"colour":"red"}',
+    { value: "value", leased: "keep" },
   );
   assert.equal(notes, [
     "not imported, because there is a value: revision, colour",
@@ -128,7 +129,10 @@ test("a misspelled field for the value is refused", async () => {
 });
 
 test("keys that will expire are reported, and an empty key gets no prefix", async () => {
-  const { notes } = await readImport("name,ttl,value\nwww,1,x\nmail,,y", { key: "name" });
+  const { notes } = await readImport("name,ttl,value\nwww,1,x\nmail,,y", {
+    key: "name",
+    ttlColumn: "ttl",
+  });
   assert.equal(notes, ['1 key will expire, because "ttl" is read as the time to live']);
   for (const input of ["key,value\n,x", '{"":"x"}']) {
     assert.match(await importProblem(input, { prefix: "p/" }), /`key` is empty/);
@@ -169,7 +173,10 @@ test("the time until a job is due is reported as left out if the key is no job",
 
 test("a field or a flag that loses against another one is reported", async () => {
   const both = '{"key":"a","value":"1","valueBase64":"Mg==","ttl":5,"ttlMs":9}';
-  assert.match((await readImport(both)).notes.join(), /not imported.*: value, ttl,/);
+  assert.match(
+    (await readImport(both, { value: "value" })).notes.join(),
+    /not imported.*: value, ttl,/,
+  );
   assert.match(
     (await readImport("[]", { separator: ";" })).notes.join(),
     /--separator has no effect/,
@@ -182,7 +189,10 @@ test("a column without a name is skipped, and a name may have a line break", asy
   assert.equal(notes, ["skipped column 1, because it has no name"]);
   assert.is(await importedPairs('"","key","value"\n"1","a","x"\n'), "a=x");
   assert.is(await importedPairs('key,"net\nprice"\na,1'), 'a={"net\\nprice":"1"}');
-  assert.is(await importedPairs('Title\n"net\r\nprice";key;value\r\n1;a;x'), "a=x");
+  assert.is(
+    await importedPairs('Title\n"net\r\nprice";key;value\r\n1;a;x', { value: "value" }),
+    "a=x",
+  );
   assert.match(await importProblem('key,"net\nprice"\na,1,2'), /^3 has 3 cells/);
 });
 
@@ -212,7 +222,9 @@ test("times may be written as a floating-point number", async () => {
     const { puts } = await readImport(`{"key":"a","value":"1","ttlMs":${ttlMs}}`);
     assert.is(puts[0]?.ttlMs, 60_000);
   }
-  const { puts, notes } = await readImport("key;value;ttl\na;1;6.0E+01\nb;1;3.600");
+  const { puts, notes } = await readImport("key;value;ttl\na;1;6.0E+01\nb;1;3.600", {
+    ttlColumn: "ttl",
+  });
   assert.equal(
     puts.map(({ ttlMs }) => ttlMs),
     [60_000, 3_600],
@@ -293,7 +305,11 @@ test("what is exported is imported as it was, however the file is cut", async ()
     });
     const long = Buffer.from("x".repeat(startBytes));
     rows.unshift({ op: "put", key: "long", value: Uint8Array.from(long), contentType: null });
-    const { puts } = await readImport(rows.map(lineOf).join(""), {}, 1 + random.below(40));
+    const { puts } = await readImport(
+      rows.map((row) => lineOf(row)).join(""),
+      {},
+      1 + random.below(40),
+    );
     assert.equal(
       puts.map((put) => ({ ...put, value: Uint8Array.from(put.value) })),
       rows,
@@ -301,17 +317,24 @@ test("what is exported is imported as it was, however the file is cut", async ()
   }
 });
 
-test("each batch is one transaction, and a refused one counts none of its keys", async () => {
+const notRead = () => Promise.reject(new Error("an import with --replace reads no key"));
+
+test("with --replace, each batch is one transaction, and a refused one counts none of its keys", async () => {
   const stored: string[] = [];
-  const writer = new BatchWriter({
-    send: async ({ body }) => {
-      const { then } = JSON.parse(String(body)) as { then: { key: string }[] };
-      if (stored.length > 0) return badRequest("no", "then");
-      stored.push(...then.map(({ key }) => key));
-      const bytes = Buffer.from(JSON.stringify({ succeeded: true, results: [], revision: 1 }));
-      return { ok: true, status: 200, headers: new Headers(), bytes };
+  const writer = new BatchWriter(
+    {
+      get: notRead,
+      send: async ({ body }) => {
+        const { then } = JSON.parse(String(body)) as { then: { key: string }[] };
+        if (stored.length > 0) return badRequest("no", "then");
+        stored.push(...then.map(({ key }) => key));
+        const bytes = Buffer.from(JSON.stringify({ succeeded: true, results: [], revision: 1 }));
+        return { ok: true, status: 200, headers: new Headers(), bytes };
+      },
     },
-  });
+    null,
+    { existing: "replace" },
+  );
   const { puts } = await readImport(
     Array.from({ length: 300 }, (_, at) => `{"key":"${at}","value":1}\n`).join(""),
   );
@@ -331,14 +354,19 @@ test("each batch is one transaction, and a refused one counts none of its keys",
 test("plain values are sent as bytes, unless a key repeats or the node lacks that route", async () => {
   const pathsFor = async (batches: string[], isOld: boolean) => {
     const paths: string[] = [];
-    const writer = new BatchWriter({
-      send: async ({ path }) => {
-        paths.push(path);
-        if (isOld && path === "/v1/batch") return { ok: false, code: "not_found", detail: "" };
-        const bytes = Buffer.from(JSON.stringify({ succeeded: true, results: [], revision: 1 }));
-        return { ok: true, status: 200, headers: new Headers(), bytes };
+    const writer = new BatchWriter(
+      {
+        get: notRead,
+        send: async ({ path }) => {
+          paths.push(path);
+          if (isOld && path === "/v1/batch") return { ok: false, code: "not_found", detail: "" };
+          const bytes = Buffer.from(JSON.stringify({ succeeded: true, results: [], revision: 1 }));
+          return { ok: true, status: 200, headers: new Headers(), bytes };
+        },
       },
-    });
+      null,
+      { existing: "replace" },
+    );
     for (const keys of batches) {
       for (const key of keys)
         await writer.add({ key, value: Uint8Array.of(1), contentType: null }, null);

@@ -81,10 +81,13 @@ scenario(
       await kv.touch("bank/z", 1);
       await until("the key expires", commandMs, async () => (await kv.get("bank/z")) === undefined);
     });
-    assert.match(out, /\{"key":"bank\/z","value":"short",.*"ttlMs":3\d{6}\}\n$/);
+    assert.match(out, /\{"key":"bank\/z","value":"short",.*"ttlMs":3\d{6},"kvExportEnd".*\n$/);
     const { revision } = await kv.put("brief", "gone", { ttl: 1 });
     await until("the key expires", commandMs, async () => (await kv.get("brief")) === undefined);
-    assert.match((await run(`$kv export brief --revision ${revision}`)).out, /"ttlMs":1\}\n$/);
+    assert.match(
+      (await run(`$kv export brief --revision ${revision}`)).out,
+      /"ttlMs":1,"kvExport.*\n$/,
+    );
   },
 );
 
@@ -135,12 +138,19 @@ scenario("a list that the history has passed fails, unless it has --latest", asy
 scenario(
   "without a history, an export works and says if it is not of one instant",
   async (scope) => {
-    const { transfer, slowly } = await startBank(scope, { size: 1, flags: ["--history", "off"] });
+    const { transfer, slowly, run } = await startBank(scope, {
+      size: 1,
+      flags: ["--history", "off"],
+    });
     const { out, err, code } = await slowly("export bank/", () => transfer(0));
     assert.equal([code, out.split("\n").length - 1], [0, accounts]);
     assert.match(err, /^kv: the export is not of one instant, [^\n]*\n\(3000 keys\)\n$/);
     const listed = await slowly("list bank/", () => transfer(0));
     assert.equal([listed.code, listed.err], [0, "(3000 keys)\n"]);
+    const last = `printf %s '${out.split("\n").at(-2)}' | $kv import --partial --replace`;
+    assert.match((await run(last)).err, /may not be of one instant.*--accept-loss; nothing was/);
+    assert.is((await run(`${last} --accept-loss`)).code, 0);
+    assert.is((await run("$kv export bank/ | $kv import --prefix quiet/")).code, 0);
   },
 );
 

@@ -87,7 +87,8 @@ scenario("a deleted prefix returns in all shards, and a newer write stays", asyn
   const imported = await run(scope, importing.replace(file, "-"), { ...web, input });
   assert.is(imported.stdout, "imported 59 keys\n");
   const { stdout } = await run(scope, "export cart/ --keyspace shop", web);
-  assert.equal(stdout.trim().split("\n").sort(), lines.with(1, newer).sort());
+  const unmarked = stdout.replaceAll(/,"kvExport.*/g, "}");
+  assert.equal(unmarked.trim().split("\n").sort(), lines.with(1, newer).sort());
 
   assert.is((await run(scope, "token revoke web", ops)).stderr, "");
   assert.is((await run(scope, "token revoke ops --force", ops)).stderr, "");

@@ -37,10 +37,13 @@ scenario("an import splits by shard, and an export is of one instant in each", a
     { key: "odd/twice", value: "new", contentType: "text/csv", ttlMs: 600_000 },
   ];
   const rows = [...users.map((key) => ({ key, value: "1".repeat(200) })), ...odd];
-  assert.match(await kv(scope, "import", rows.map(lineOf).join("")), /^0 imported 3304 keys\n/);
+  assert.match(
+    await kv(scope, "import --replace", rows.map(lineOf).join("")),
+    /^0 imported 3304 keys\n/,
+  );
   const exported = await kv(scope, "export odd/");
-  assert.match(exported, '{"key":"odd/bytes","valueBase64":"/wA=","contentType":null}');
-  assert.match(exported, /"odd\/twice","value":"new","contentType":"text\/csv","ttlMs":\d{6}\}/);
+  assert.match(exported, '{"key":"odd/bytes","valueBase64":"/wA=","contentType":null');
+  assert.match(exported, /"odd\/twice","value":"new","contentType":"text\/csv","ttlMs":\d{6}[,}]/);
   assert.is(rowsIn(exported).find(({ key }) => key === "odd/large")?.value?.length, 1 << 20);
 
   const inOrder = users.toSorted().sort((a, b) => shardOf(a) - shardOf(b));
@@ -177,18 +180,16 @@ scenario(
       ...plain,
     ];
     const file = rows.map(lineOf).join("");
-    const broken = await kv(
-      scope,
-      "import",
-      `${lineOf({ key: "first", value: "" })}${file.split("\n")[0]}\n{`,
-    );
-    assert.match(broken, /^2 kv: .*line 3 .*continue with --from-line 2\n$/);
-    const answer = await kv(scope, "import", file);
     assert.match(
-      answer,
-      /^2 imported 4 keys\nkv: these queues were not imported: post \(3 jobs, 1 schedule\); /,
+      await kv(scope, "import --dry-run", file),
+      /these queues: post \(3 jobs, 1 schedule\); /,
     );
-    assert.not.match(answer, "--from-line");
+    assert.match(
+      await kv(scope, "import", file),
+      /^2 kv: .* these queues: post \(1 job\); .*nothing was imported\n$/,
+    );
+    const fitting = [...job("post/eu", "c"), ...plain].map(lineOf).join("");
+    assert.match(await kv(scope, "import", fitting), /^0 imported 4 keys/);
     assert.is(await kv(scope, "job take post/eu -- cat"), "0 c");
     const stored = rowsIn(await kv(scope, "export post/")).map(({ key }) => key);
     assert.equal(

@@ -134,7 +134,7 @@ scenario("an export followed by an import gives the same keys", async (scope) =>
   assert.equal([before.code, before.err], [0, `${leftOut}(1502 keys)\n`]);
   const again = await run("$kv delrange --start a; $kv import all && $kv export k/");
   assert.match(again.out, /imported 1502 keys/);
-  assert.match(again.out, /\{"key":"k\/bytes","valueBase64":"YQD\/","contentType":null\}\n/);
+  assert.match(again.out, /\{"key":"k\/bytes","valueBase64":"YQD\/","contentType":null[,}]/);
   const [, left] =
     /"key":"k\/ttl","value":"x","contentType":"a\/b","ttlMs":(\d+)/.exec(again.out) ?? [];
   assert.ok(Number(left) > 3_500_000 && Number(left) <= 3_600_000, `${left} ms`);
@@ -144,12 +144,15 @@ scenario("an export followed by an import gives the same keys", async (scope) =>
   );
 });
 
-scenario("an import stops at a broken line, says what it stored, and continues", async (scope) => {
+scenario("a broken line stops a file before any write, and a pipe can continue", async (scope) => {
   const { store, run } = await shell(scope);
   const good = `awk 'BEGIN { for (i = 1; i <= 10500; i++) print "{\\"key\\":\\"n/" i "\\",\\"value\\":1}" }'`;
-  const said = await run(`${good} >good; sed '10000s/1}/}/' good >bad; $kv import bad`);
+  const whole = await run(`${good} >good; sed '10000s/1}/}/' good >bad; $kv import bad`);
+  assert.match(whole.err, /^kv: bad: line 10000 is not valid JSON: .*; nothing was imported\n$/);
+  assert.equal([whole.code, store.rows.size], [2, 0]);
+  const said = await run("$kv import <bad");
   const message =
-    'kv: bad: line 10000 is not valid JSON: {"key":"n/10000","value":}; ' +
+    'kv: standard input: line 10000 is not valid JSON: {"key":"n/10000","value":}; ' +
     "9999 keys before it were imported; continue with --from-line 10000\n";
   assert.equal(said, { code: 2, out: "", err: message });
   assert.is(store.rows.size, 9_999);

@@ -39,11 +39,14 @@ scenario("renamed queues keep failed jobs, schedules, limits, ids and results", 
   const dry = await imported(scope, file, "--dry-run");
   assert.match(
     dry,
-    /^0 [^]*"mail\/job\/low"[^]*would skip these queues: mail \(5 jobs, 1 schedule\)/,
+    /^0 [^]*"mail\/job\/low"[^]*would fail: .* these queues: mail \(5 jobs, 1 schedule\)/,
   );
   assert.match(dry.replaceAll("'", ""), "import with --rename-queue mail={mail} --rename-queue");
   const parting = flags.replace("{mail}children", "{children}");
-  assert.match(await imported(scope, file, parting), /^1 .*has another shard key.* 0 keys were/s);
+  assert.match(
+    await imported(scope, file, parting),
+    /^2 .*has another shard key.*nothing was imported/s,
+  );
   assert.match(await imported(scope, file, flags), /^0 imported \d+ keys\n$/);
   await check(kv.keyspace("shop"));
 });
@@ -91,13 +94,13 @@ scenario("outgoing jobs of objects reach the renamed queue once", async (scope) 
   assert.is((await shop.jobs("{out}").status()).due, 1);
 });
 
-scenario("a rename follows --prefix, and continues between the keys of a job", async (scope) => {
+scenario("a rename follows --prefix, and continues with the first job", async (scope) => {
   using kv = client();
   const flags = "--prefix eu- --rename-queue eu-sms={sms} --rename-queue sms={other}";
   const file = jobLines("sms");
-  assert.match(await imported(scope, file.slice(0, -3), flags), /^2 .*--from-line 2\n$/s);
+  assert.match(await imported(scope, file.slice(0, -3), flags), /^2 .*--from-line 1\n$/s);
   assert.match(
-    await imported(scope, file, `${flags} --from-line 2`),
+    await imported(scope, file, `${flags} --from-line 1`),
     /^0 .*no keys of these queues: sms\n.*--prefix/s,
   );
   assert.is((await takeFrom(kv.keyspace("shop").jobs("{sms}"))).text(), "a");
@@ -131,13 +134,11 @@ scenario("an import into a group that has jobs keeps its limit and both orders",
   assert.equal([...of("a"), ...of("b")], ["a1", "a2", "b1", "b2"]);
 });
 
-scenario("failed jobs without their queue are stored and named", async (scope) => {
-  const file = jobLines("fax/failed") + jobLines("{fits}/failed");
-  assert.match(
-    await imported(scope, file),
-    /^0 imported 4 keys\n.*retried: fax\/failed \(1 job\);.* 'fax=\{fax\}'/,
-  );
-  assert.match(await imported(scope, file, "--keyspace deep"), /^2 imported 2 .*'fax=\{fax\}'/s);
+scenario("failed jobs whose queue does not fit stop a pipe", async (scope) => {
+  const file = jobLines("fax/failed");
+  for (const flags of ["", "--keyspace deep"])
+    assert.match(await imported(scope, file, flags), /^2 .*fax\/failed \(1 job\);.* 'fax=\{fax\}'/);
+  assert.is(await imported(scope, jobLines("{fits}/failed")), "0 imported 2 keys\n");
 });
 
 scenario("objects that do not fit are stored and named", async (scope) => {
@@ -163,7 +164,7 @@ scenario("the ttl keep leaves the deadline on every route", async (scope) => {
     const target = kv.keyspace(name);
     assert.is(await imported(scope, file, `--keyspace ${name} --if-absent`), "0 imported 2 keys\n");
     for (const key of keys) await target.put(key, "old", { ttl: "1h" });
-    assert.is(await imported(scope, file, `--keyspace ${name}`), "0 imported 2 keys\n");
+    assert.is(await imported(scope, file, `--keyspace ${name} --replace`), "0 imported 2 keys\n");
     for (const key of keys) assert.ok((await target.get(key))?.ttlMs, name);
   }
 });

@@ -141,7 +141,10 @@ scenario("a queue keeps all its options, and a second import doubles nothing", a
   await assertJobs(to);
 
   await to.jobs("{mail}").schedule("leap", { every: "7d" }, "newer");
-  assert.match((await target.run("$kv import file")).err, "13 jobs were not imported");
+  // The children have finished, and are not remembered.
+  assert.match((await target.run("$kv import file")).err, "same jobs of the queue {mail}children");
+  const again = await target.run("$kv import file --again --replace");
+  assert.match(again.err, "13 jobs were not imported");
   const schedules = await Array.fromAsync(to.jobs("{mail}").schedules());
   assert.equal(
     schedules.map(({ value }) => new TextDecoder().decode(value)),
@@ -166,10 +169,10 @@ scenario("an export names the data that it leaves out", async (scope) => {
   const run = scripts(scope, `127.0.0.1:${cluster.node(1).httpPort}`);
   assert.is((await run("$kv put app/a 1 && $kv series add cpu/web 1")).code, 0);
   assert.match(
-    (await run("$kv export")).err,
+    (await run("$kv export --skip-series")).err,
     /^kv: left out: series, .*Deno KV.*kv backup.*\n\(1 key\)\n$/,
   );
-  assert.match((await run("$kv export cpu/")).err, /^kv: left out: series;/);
+  assert.match((await run("$kv export cpu/ --skip-series")).err, /^kv: left out: series;/);
   assert.match(
     (await run("$kv export app/ --after b")).err,
     "--after does not begin with the prefix",
@@ -178,7 +181,7 @@ scenario("an export names the data that it leaves out", async (scope) => {
 
   const odd = `--flat -- "-it's\t" 'a b,c'`;
   assert.is((await run(`$kv index create ${odd}`)).code, 0);
-  const [, words] = /^ {2}kv index create (.*)$/m.exec((await run("$kv export")).err) ?? [];
+  const [, words] = /^ {2}kv index create (.*)$/m.exec((await run("$kv export -- -")).err) ?? [];
   assert.match((await run(`$kv index create ${words}`)).out, /^exists/);
 });
 
@@ -209,7 +212,7 @@ scenario("an export and an import keep dates, also with shards", async (scope) =
   const copies = await run(
     `$kv export untyped --revision ${revision - 1}; $kv list far -o json | $kv import --dry-run`,
   );
-  assert.match(copies.out, /^.*"ttlMs":\d+,"kvExpiresAtMs":10{13}\}\n.*"far".*"kvExpiresAtMs"/);
+  assert.match(copies.out, /^.*"ttlMs":\d+,"kvExpiresAtMs":10{13},.*\n.*"far".*"kvExpiresAtMs"/);
 });
 
 test.run();

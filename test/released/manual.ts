@@ -26,6 +26,24 @@ const intendedBreaks: readonly IntendedBreak[] = [
     from: "revoke ops --token-file ops-token > /dev/null\nwarning: the cluster is open: a request without a token has all rights",
     to: "revoke ops --force --token-file ops-token > /dev/null",
   },
+  {
+    page: "docs/use/import-export.md",
+    why: "An import knows by the marks whether an export is whole.",
+    from: '"Ada","contentType":"text/plain; charset=utf-8"}',
+    to: '"Ada","contentType":"text/plain; charset=utf-8","kvExportStart":{},"kvExportEnd":{"keys":1}}',
+  },
+  {
+    page: "docs/use/import-export.md",
+    why: "A file with a wrong line changes nothing.",
+    from: "1 key before it was imported; continue with --from-line 2",
+    to: "nothing was imported",
+  },
+  {
+    page: "docs/operate/shards.md",
+    why: "An import knows by the marks whether an export is whole.",
+    from: "//g; s/(due",
+    to: '//g; s/,"kvExport.*/}/; s/(due',
+  },
 ];
 
 /** Returns a directory with the pages for users, after the steps of the intended breaks. */

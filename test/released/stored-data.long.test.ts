@@ -115,7 +115,7 @@ async function assertImported(
   { file, keys, keyspace = "default" }: { file: string; keys: number; keyspace?: string },
 ): Promise<void> {
   const target = ["--endpoints", `127.0.0.1:${node.httpPort}`, "--keyspace", keyspace];
-  await kv(scope, "import", file, ...target);
+  await kv(scope, "import", file, "--keep-leased", ...target);
   const exported = rowsIn(readFileSync(file, "utf8"));
   assert.is(exported.length, keys);
   // An import leaves out the takes that a rate limit has counted.

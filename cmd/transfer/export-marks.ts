@@ -1,0 +1,96 @@
+/**
+ * The marks by which an import knows that an export is whole. They are fields in the lines of the first and of the last key,
+ * so each line has one key. Exports of earlier releases have no marks, and pass.
+ *
+ * A file may have several exports, other lines between them, and any order of lines. It must not have fewer keys than its marks state.
+ */
+
+import * as v from "valibot";
+import { counted } from "../../server/store/format/counted.ts";
+import { InputProblem } from "./entry.ts";
+import type { InputRecord } from "./json-records.ts";
+
+const isInconsistent = v.optional(v.boolean());
+const indexSchema = v.object({
+  prefix: v.string(),
+  fields: v.array(v.string()),
+  flat: v.boolean(),
+});
+
+const marksSchema = v.object({
+  /** `after` is the value of `--after`. */
+  kvExportStart: v.optional(v.object({ after: v.optional(v.string()), isInconsistent })),
+  kvExportEnd: v.optional(
+    v.object({ keys: v.number(), indexes: v.optional(v.array(indexSchema)), isInconsistent }),
+  ),
+});
+
+export type ExportMarks = v.InferOutput<typeof marksSchema>;
+export type ExportedIndex = v.InferOutput<typeof indexSchema>;
+
+export interface MarkOptions {
+  /** Whether keys may be missing. */
+  readonly isPartial: boolean;
+  readonly acceptsLoss: boolean;
+}
+
+export class MarkReader {
+  readonly indexes: ExportedIndex[] = [];
+  readonly #options: MarkOptions;
+  /** The number of starts minus the number of ends. */
+  #open = 0;
+  #keys = 0;
+  #statedKeys = 0;
+  #keysBeforeStart = 0;
+  #lastKey: unknown;
+
+  constructor(options: MarkOptions) {
+    this.#options = options;
+  }
+
+  /** Returns the record without its marks. Throws an `InputProblem`. */
+  read(record: InputRecord): InputRecord {
+    const isMarked = "kvExportStart" in record.fields || "kvExportEnd" in record.fields;
+    if (isMarked) this.#add(record);
+    this.#keys++;
+    this.#lastKey = record.fields["key"];
+    if (!isMarked) return record;
+    const { kvExportStart: _start, kvExportEnd: _end, ...fields } = record.fields;
+    return { ...record, fields };
+  }
+
+  #add({ fields, firstLine }: InputRecord): void {
+    const marks = v.safeParse(marksSchema, fields);
+    if (!marks.success) {
+      const problem = 'has an invalid "kvExportStart" or "kvExportEnd"; remove that field';
+      throw new InputProblem(firstLine, `${problem}, and add --partial`);
+    }
+    const { kvExportStart: start, kvExportEnd: end } = marks.output;
+    if ((start?.isInconsistent || end?.isInconsistent) && !this.#options.acceptsLoss) {
+      throw new InputProblem(
+        null,
+        "is an export that may not be of one instant, so it can lose or repeat messages; export again, or add --accept-loss",
+      );
+    }
+    if (start !== undefined) {
+      const continues = this.#open > 0 && start.after === this.#lastKey;
+      if (continues) this.#statedKeys += this.#keys - this.#keysBeforeStart;
+      else this.#open++;
+      this.#keysBeforeStart = this.#keys;
+    }
+    if (end === undefined) return;
+    this.#open--;
+    this.#statedKeys += end.keys;
+    this.indexes.push(...(end.indexes ?? []));
+  }
+
+  /** Call it at the end of the input. Throws an `InputProblem`. */
+  requireWhole(): void {
+    if (this.#options.isPartial) return;
+    const advice = "export again, or add --partial to import only these keys";
+    if (this.#open > 0) throw new InputProblem(null, `is an export that lacks its end; ${advice}`);
+    if (this.#keys >= this.#statedKeys) return;
+    const stated = counted(this.#statedKeys, "key", "keys");
+    throw new InputProblem(null, `has only ${this.#keys} of the ${stated} of an export; ${advice}`);
+  }
+}

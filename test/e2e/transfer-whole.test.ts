@@ -1,0 +1,174 @@
+/** An export and an import are whole, or fail. Each refusal stands beside the input that must pass. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { connect } from "../../client/client.ts";
+import { denoWriteBytes } from "../../client/deno/atomic-write.ts";
+import { must } from "../../server/base/assert.ts";
+import { Cluster } from "./cluster.ts";
+import { createKeyspaceAt } from "./keyspaces.ts";
+import { scenario, shared, type Scope } from "./scope.ts";
+import { commandMs, scripts } from "./shell-scripts.ts";
+import { until } from "./wait.ts";
+
+const cluster = shared((scope) => Cluster.start(scope, { size: 1 }));
+
+function setUp(scope: Scope) {
+  const endpoint = `127.0.0.1:${cluster().node(1).httpPort}`;
+  const kv = connect(endpoint);
+  scope.onEnd(() => kv.close());
+  const script = scripts(scope, endpoint);
+  const run = async (text: string): Promise<string> => {
+    const { code, out, err } = await script(text);
+    return `${code} ${out}${err}`;
+  };
+  const keysOf = (prefix: string) => Array.fromAsync(kv.keys({ prefix }));
+  return { kv, run, keysOf };
+}
+
+scenario("an import keeps a newer value and fails, and an equal value passes", async (scope) => {
+  const { kv, run } = setUp(scope);
+  for (const key of ["new/a", "new/b"]) await kv.put(key, "old");
+  assert.match(await run("$kv export new/ > file; $kv import file"), /^0 imported 2 keys/);
+  await kv.put("new/a", "newer");
+  assert.match(await run("$kv import file"), /^1 kv: 1 key exists .*: new\/a\n.*--replace/);
+  assert.match(await run("$kv import file --if-absent"), /^0 imported 0 keys/);
+  assert.is((await kv.get("new/a"))?.text(), "newer");
+  assert.match(await run("$kv import file --replace"), /^0 imported 2 keys/);
+  assert.is((await kv.get("new/a"))?.text(), "old");
+  const twice = (second: number) => run(`printf 'key,value\\nr,1\\nr,${second}' | $kv import`);
+  assert.match(await twice(2), /^1 .*1 key exists .*: r\n/s);
+  assert.match(await twice(1), /^0 /);
+  assert.match(await run(`echo '{"m":1,"m":2}' | $kv import`), /^2 .*repeats the key m/);
+  const expiring = `echo '{"key":"r","value":"1","ttl":"1h"}' | $kv import`;
+  assert.match(await run(expiring), /^1 .*or expiry: r\n/s);
+});
+
+scenario("a repeated import adds no finished job, and no message", async (scope) => {
+  const { kv, run, keysOf } = setUp(scope);
+  await kv.jobs("once").add("a");
+  await kv.put("show///due.call.00000000000001{show/a}/alarm/x", "");
+  await run("$kv export once/ > jobs; $kv export show/ > calls");
+  assert.match(await run("$kv import jobs --prefix b && $kv import jobs --prefix b"), /^0 /);
+  await must(await kv.jobs("bonce").take(), "the job is due").finish();
+  assert.match(await run("$kv import jobs --prefix b"), /^1 .*queue bonce.*--again/);
+  assert.equal([await keysOf("bonce/job/"), await keysOf("bonce/due/")], [[], []]);
+  assert.is(await run("$kv export bonce/"), "0 (0 keys)\n");
+  assert.match(await run("$kv import jobs --prefix b --again"), /^0 imported 2 keys/);
+  assert.match(await run("$kv import calls && $kv import calls"), /^1 imported 1 .*kind show/s);
+});
+
+scenario("a key of a lease expires, and an older export needs a flag", async (scope) => {
+  const { kv, run, keysOf } = setUp(scope);
+  const id = /lease (\d+)/.exec(await run("$kv lease grant 1h"))?.[1];
+  await run(`$kv put lease/a 1; $kv put lease/b 1 --lease ${id}; $kv export lease/ > file`);
+  assert.is(await run("$kv import file --prefix 1"), "0 imported 2 keys\n");
+  const ttlMs = (await kv.get("1lease/b"))?.ttlMs ?? 0;
+  assert.ok(ttlMs > 3_000_000 && ttlMs <= 3_600_000, `${ttlMs} ms`);
+  const older = `sed -E 's/,"ttlMs":[0-9]+//' file > older; $kv import older --prefix`;
+  assert.match(await run(`${older} 2`), /^2 .*line 2 .*--keep-leased.*--skip-leased/);
+  assert.equal(await keysOf("2lease/"), []);
+  assert.match(await run(`${older} 2 --skip-leased`), /^0 imported 1 key\n/);
+  assert.match(await run(`${older} 3 --keep-leased`), /^0 imported 2 keys\n/);
+});
+
+scenario("no column is dropped or expires keys unless a flag says so", async (scope) => {
+  const { kv, run } = setUp(scope);
+  const table = (name: string, flags = "") =>
+    run(`printf 'key,value,${name}\\ncol,1,300' > t.csv; $kv import t.csv --replace ${flags}`);
+  assert.match(await table("expiresAt"), /^2 .*would lose expiresAt; .*kvExpiresAtMs/);
+  assert.match(await table("TTL", "--value value"), /^2 .*--ttl-column ttl.*--skip-ttl/);
+  assert.match(await table("life", "--ttl-column lfie"), /^2 .*no column "lfie"/);
+  assert.is(await kv.get("col"), undefined);
+  for (const [name, flags, expires] of [
+    ["colour", "--value value", false],
+    ["ttl", "--ttl-column ttl", true],
+    ["ttl", "--skip-ttl", false],
+    ["life", "--ttl-column life", true],
+  ] as const) {
+    assert.match(await table(name, flags), /^0 imported 1 key/);
+    assert.is((await kv.get("col"))?.ttlMs !== undefined, expires, flags);
+  }
+  assert.match(await run("$kv list col -o json | $kv import"), /^0 imported 1 key/);
+});
+
+scenario("an import keeps the limit of groups whose first jobs are suspended", async (scope) => {
+  const { kv, run } = setUp(scope);
+  const groups = Array.from({ length: 200 }, (_, at) => `g${at}`);
+  const jobs = kv.jobs("groups");
+  for (const value of ["first", "second"])
+    await Promise.all(groups.map((group) => jobs.add(value, { group, groupMax: 1 })));
+  const stop = new AbortController();
+  const work = jobs.work((job) => job.waitFor("go", { timeout: "1h" }), {
+    signal: stop.signal,
+    concurrency: 50,
+  });
+  await until("the first jobs are suspended", commandMs, async () => {
+    const keys = await Array.fromAsync(kv.keys({ prefix: "groups/due/_r" }));
+    return keys.length === groups.length;
+  });
+  stop.abort();
+  await work;
+  assert.match(await run("$kv export groups/ | $kv import --prefix b"), /^0 /);
+  assert.is(await kv.jobs("bgroups").take({ wait: 0 }), undefined);
+});
+
+scenario("an export without its end or without some keys needs --partial", async (scope) => {
+  const { kv, run, keysOf } = setUp(scope);
+  await Promise.all(Array.from({ length: 300 }, (_, at) => kv.put(`cut/${100 + at}`, "v")));
+  await run("$kv export cut/ > file; head -200 file > start; grep -v cut/150 file > filtered");
+  assert.match(await run("$kv import start --prefix 1"), /^2 .*lacks its end.*nothing was/);
+  assert.match(await run("$kv import filtered --prefix 1"), /^2 .*only 299 of the 300 keys/);
+  assert.equal(await keysOf("1cut/"), []);
+  assert.match(await run("cat start | $kv import --prefix 1"), /^2 .*lacks its end.*128 keys/);
+  assert.is(await run("$kv import file --prefix 1"), "0 imported 300 keys\n");
+  assert.is(await run("$kv import start --prefix 2 --partial"), "0 imported 200 keys\n");
+  assert.match(await run("sort -r file file | $kv import"), /^0 imported 600 keys/);
+  assert.match(await run("cat start file | $kv import"), /^2 .*lacks its end/s);
+  const continued = "$kv export cut/ --after cut/299 >> start; $kv import start --prefix 3";
+  assert.match(await run(continued), /^0 imported 300 keys/);
+});
+
+scenario("an export has its indexes, and does not omit series or Deno KV", async (scope) => {
+  const { kv, run } = setUp(scope);
+  await run(`$kv put user/1 '{"a":1}'; $kv index create user/ a,b --flat; $kv export user/ > file`);
+  await run("$kv import file --prefix with/; $kv import file --prefix without/ --skip-indexes");
+  assert.match(await run("$kv index create with/user/ a,b --flat"), /^0 exists/);
+  assert.match(await run("$kv index create without/user/ a,b --flat"), /^0 created/);
+
+  assert.match(await run("$kv export > all"), /^0 /);
+  await run("$kv series add cpu/web 1");
+  const sets = [
+    { key: Uint8Array.of(2, 97, 0), value: Uint8Array.of(1), encoding: 3, expireAtMs: 0 },
+  ];
+  const body = denoWriteBytes({ absent: [], sets, enqueues: [] });
+  const headers = { "content-type": "application/x-protobuf" };
+  await kv.request({ method: "POST", path: "/v2/atomic_write", headers, body });
+  assert.match(await run("$kv export"), /^1 kv: .*kv backup.* --skip-series --skip-deno-kv /);
+  assert.match(await run("$kv export --skip-series --skip-deno-kv > all"), /^0 kv: left out/);
+  assert.match(await run("$kv export user/"), /^0 /);
+});
+
+scenario("a queue that does not fit the shards stops a file before any write", async (scope) => {
+  const { kv, run } = setUp(scope);
+  await createKeyspaceAt(cluster().node(1), { name: "shop", replicas: 1, shards: 2 });
+  await kv.jobs("mail").add("a", { retry: [] });
+  await must(await kv.jobs("mail").take(), "the job is due").fail("no route");
+  await Promise.all(Array.from({ length: 300 }, (_, at) => kv.put(`mail/${at}`, "v")));
+  const command = "$kv export mail/ > file 2> log; $kv import file --keyspace shop";
+  assert.match(await run(command), /^2 .*mail\/failed \(1 job\).*--rename-queue 'mail=\{mail\}'/);
+  assert.is(await run("$kv count --keyspace shop"), "0 0\n");
+  assert.match(await run(`${command} --rename-queue 'mail={mail}'`), /^0 /);
+  assert.is((await kv.keyspace("shop").jobs("{mail}").status()).failed, 1);
+});
+
+scenario("a .env file is rejected as such", async (scope) => {
+  const { run } = setUp(scope);
+  await run("echo 'APP_NAME=My shop' > app.env");
+  const columns = "--columns key,value --separator =";
+  for (const words of ["app.env", "< app.env", `app.env ${columns}`])
+    assert.match(await run(`$kv import ${words}`), /^2 .*\.env file, which kv does not read/);
+  assert.is(await run(`$kv import app.env ${columns} --format csv`), "0 imported 1 key\n");
+});
+
+test.run();
