@@ -12,11 +12,7 @@ import { configuration, type Member } from "../../server/raft/configuration.ts";
 import { index, term } from "../../server/raft/entry.ts";
 import { defaultKeyspace, emptyCatalog, type Catalog } from "../../server/state/catalog/catalog.ts";
 import { featuresForMembers } from "../../server/state/keys/known-features.ts";
-import {
-  isBackupOfShard,
-  shardOfBackup,
-  type BackupReader,
-} from "../../storage/snapshots/backup-file.ts";
+import { shardOfBackup, type BackupReader } from "../../storage/snapshots/backup-file.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { restoreGroup, type GroupSource } from "../../storage/directory/group-making.ts";
 import { writeIdentity, type Identity } from "../../storage/directory/identity.ts";
@@ -121,10 +117,7 @@ async function makeCluster(restoring: Restoring, backup: RestoredGroup | null): 
   const cluster = { members, clusterId: clusterIdOf(members), wallMs: systemClock.wallMs() };
   const planned = plannedCatalog(backup?.catalog() ?? emptyCatalog, source.keyspaces, cluster);
   const tokens = new RestoredTokens(keepsTokens, { ...cluster, madeMs: backup?.head.madeMs });
-  // The backup of a shard has no tokens, whether or not its cluster had some.
-  const wasOnNetwork =
-    backup !== null && !isBackupOfShard(backup.head) && isOnNetwork(before?.members ?? []);
-  const asksForTokens = (): boolean => isOnNetwork(plan) && !(tokens.wasOpen && wasOnNetwork);
+  const asksForTokens = isOnNetwork(plan);
   const restored: ShardDeadlines[] = [];
   const noteDeadlines = (shard: ShardDeadlines): void => void restored.push(shard);
   const place = { ...restoring, ...cluster, noteDeadlines, path: restoring.temporary };
@@ -182,11 +175,8 @@ interface Making extends KeyspaceMaking {
   readonly catalog: Catalog;
   readonly features: readonly string[];
   readonly tokens: RestoredTokens;
-  /**
-   * Whether the new cluster asks for tokens before there is one, as each new cluster on a network does. Only a cluster that
-   * was open on a network before stays so. Known when the state of a node is there.
-   */
-  readonly asksForTokens: () => boolean;
+  /** Whether the new cluster asks for tokens before there is one, as each new cluster on a network does. */
+  readonly asksForTokens: boolean;
 }
 
 /** Creates all directories under a temporary name, so that a failure or a signal leaves nothing behind. */
@@ -245,7 +235,7 @@ async function makeNode(making: Making, { id, incarnation }: Member): Promise<vo
   );
   for (const _ of work) await source.progress(`creating group-0 of node-${id}`);
   disk.syncDirectory(path);
-  const access = asksForTokens() ? ({ asksForTokens: true } as const) : {};
+  const access = asksForTokens ? ({ asksForTokens: true } as const) : {};
   writeIdentity(disk, path, { ...identity, ...access });
 }
 

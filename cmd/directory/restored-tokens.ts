@@ -69,11 +69,6 @@ export class RestoredTokens {
     this.#times = times;
   }
 
-  /** Whether the cluster of the backup let in requests without a token. */
-  get wasOpen(): boolean {
-    return this.#before.count === 0;
-  }
-
   /** The text of the new token. Null unless the cluster has lost all of its tokens. */
   get adminText(): string | null {
     const keepsSome = this.#isKept === true && placesIn(this.#after).length > 0;

@@ -67,7 +67,7 @@ async function archiver(shell: Shell, project: ComposeProject): Promise<void> {
     printf '%s\\n' ARCHIVE=/archive/prod KV_TOKEN=$token >> deploy/.env`);
   await project.up("archive");
   await until("the archive can be restored", stepMs, () =>
-    shell.run("podman exec archive kv restore /archive/prod --data-dir /tmp/new"),
+    shell.run("podman exec archive kv restore /archive/prod --keep-tokens --data-dir /tmp/new"),
   );
   await shell.run("podman rm --force --time 120 archive");
 }
@@ -97,7 +97,7 @@ async function newProject(scope: Scope): Promise<void> {
 
   await kv("kv-3", "backup - > monday.sqlite");
   await shell.run(
-    `${executable} restore monday.sqlite --data-dir new; grep -q written monday.sqlite`,
+    `${executable} restore monday.sqlite --keep-tokens --data-dir new; grep -q written monday.sqlite`,
   );
 
   await shell.run(`podman stop --time 120 ${names.join(" ")}`);

@@ -246,13 +246,7 @@ scenario("flags that contradict a split are rejected", async (scope) => {
   const restore = (flags: string) => type(`keyspace restore new ${flags}`);
   for (const flag of ["--dry-run", "--shard-depth 3", "--rename-queue a=b"])
     assert.match(await restore(`--empty ${flag}`), "needs --shards");
-  for (const flag of [
-    "--shard 0",
-    "--from-node 1",
-    "--empty",
-    "--force",
-    "--old-nodes-stopped",
-  ])
+  for (const flag of ["--shard 0", "--from-node 1", "--empty", "--force", "--old-nodes-stopped"])
     assert.match(await restore(`--shards 2 ${flag}`), "--shards cannot be combined");
   for (const count of [0, 65]) assert.match(await restore(`--shards ${count}`), /^error.*64/);
   assert.match(await restore("--shards 1 --shard-depth 3"), "remove --shard-depth");
