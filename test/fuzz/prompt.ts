@@ -176,7 +176,7 @@ export function checkRendering(tape: Tape): void {
   const start = renderKeyStart(key);
   if (start !== "") {
     const whole = start.startsWith('"') ? `${start}"` : start;
-    const command = { name: "list", options: { prefix: key } };
+    const command = { name: "list", options: { prefix: key, instantOfEachShard: true } };
     assert.equal(readBack(`list ${whole}`), { ok: true, command });
   }
   const asJson = jsonLine({ key });

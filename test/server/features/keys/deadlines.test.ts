@@ -155,11 +155,13 @@ test("incr takes no date", async () => {
   assert.match((await transact(ask, { op: "incr", expiresAt: date })).text, "`touch` after");
 });
 
-test("a gateway may add the end of a login to a put, as in 1.1.0", async () => {
+test("a date in a header of a put is rejected, because it would have no effect", async () => {
   const { ask } = client();
-  const headers = { "x-expires-at": date, "expires-at": date };
-  assert.is((await ask("PUT", "/v1/kv/k", { body: "v", headers })).status, 201);
-  assert.is(await header(ask, "x-expires-at"), null);
+  for (const name of ["x-expires-at", "expires-at"]) {
+    const headers = { [name]: date };
+    assert.is((await ask("PUT", "/v1/kv/k", { body: "v", headers })).status, 400);
+  }
+  assert.is((await ask("GET", "/v1/kv/k")).status, 404);
 });
 
 test("an idempotency key is bound to its date", async () => {
