@@ -48,6 +48,9 @@ export class InputProblem extends Error {
   }
 }
 
+/** The last line of the input cannot be read, and may be only the beginning of a line. */
+export class BrokenEnd extends InputProblem {}
+
 /** Returns what `read` returns. An `InputProblem` of it gets this line. */
 export function atLine<T>(line: number, read: () => T): T {
   try {

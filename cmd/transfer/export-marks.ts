@@ -84,6 +84,11 @@ export class MarkReader {
     this.indexes.push(...(end.indexes ?? []));
   }
 
+  /** Whether the records so far have the start of an export without its end. */
+  get isOpen(): boolean {
+    return this.#open > 0;
+  }
+
   /** Call it at the end of the input. Throws an `InputProblem`. */
   requireWhole(): void {
     if (this.#options.isPartial) return;

@@ -24,7 +24,7 @@ import { runDenoImport } from "./deno-import.ts";
 import { withDumpDetected, withDumpReported } from "./dump-detection.ts";
 import { mayBeDump } from "./dumps.ts";
 import { EntryReader, type ReaderOptions } from "./entry-reader.ts";
-import { InputProblem, lineOf, type EntryNames, type Exported } from "./entry.ts";
+import { BrokenEnd, InputProblem, lineOf, type EntryNames, type Exported } from "./entry.ts";
 import { JobWriter } from "./jobs.ts";
 import { jsonRecords, type InputRecord } from "./json-records.ts";
 import type { DataTarget } from "../../node/config/endpoints.ts";
@@ -111,6 +111,8 @@ export async function* recordsOf(
 /** `ending` is why the text ended early. It explains errors about the end, and about the input as a whole. */
 function causeOf(error: unknown, ending: InputProblem): unknown {
   if (!(error instanceof InputProblem)) return error;
+  // The line is the last one of the text, but not of the input.
+  if (error instanceof BrokenEnd) return new InputProblem(error.line, error.message);
   const { line, isAtEnd } = error;
   if (line === null) {
     return new InputProblem(null, `cannot be read: line ${ending.line} ${ending.message}`);
@@ -188,22 +190,24 @@ class Pass {
   readonly receipts = new Receipts();
   recordCount = 0;
   readonly #options: RecordOptions;
+  readonly #isPartial: boolean;
 
   constructor({ name, flags }: Input, options: RecordOptions, layout: ShardLayout | null) {
     this.#options = options;
+    this.#isPartial = flags.partial === true;
     this.source = new TextSource(bytesOf(name), encodingOf(flags));
     this.reader = new EntryReader(readerOptions(flags, options));
     this.renames = renamesOf(flags);
     this.queues = new UnfitQueues(layout, this.renames);
     this.marks = new MarkReader({
-      isPartial: flags.partial === true || options.fromLine > 1,
+      isPartial: this.#isPartial || options.fromLine > 1,
       acceptsLoss: flags["accept-loss"] === true,
     });
   }
 
   /** Calls `take` with each key. Throws an `InputProblem`. */
   async read(take: (entry: Exported, line: number | null) => Promise<void> | void): Promise<void> {
-    for await (const record of recordsOf(this.source, this.#options)) {
+    for await (const record of this.#records()) {
       this.recordCount++;
       const entry = this.reader.read(this.marks.read(record));
       if (entry === null) continue;
@@ -213,6 +217,18 @@ class Pass {
       await take(put, record.firstLine);
     }
     this.marks.requireWhole();
+  }
+
+  async *#records(): AsyncGenerator<InputRecord> {
+    try {
+      yield* recordsOf(this.source, this.#options);
+    } catch (error) {
+      if (!(error instanceof BrokenEnd) || !this.marks.isOpen) throw error;
+      if (this.#isPartial) return this.#options.note("the export is cut; its last line is skipped");
+      // A problem without a line has no advice to continue, which would skip the check of the marks.
+      const advice = "export again, or add --partial to import only the whole lines";
+      throw new InputProblem(null, `is an export that is cut in its last line; ${advice}`);
+    }
   }
 
   requireFittingQueues(): void {

@@ -6,7 +6,7 @@
  */
 
 import { wranglerEnd } from "./dumps.ts";
-import { atLine, InputProblem, keyNameOf, shortened } from "./entry.ts";
+import { atLine, BrokenEnd, InputProblem, keyNameOf, shortened } from "./entry.ts";
 import { isObject, parseExactly, type RecordFields } from "./record-fields.ts";
 import { answerRecords, documentRecords, type JsonOptions } from "./json-document.ts";
 
@@ -85,8 +85,22 @@ export async function* jsonRecords(
     }
     return;
   }
-  for (const line of start) if (line.number >= fromLine) yield* recordsIn(line, options);
-  for await (const line of lines) if (line.number >= fromLine) yield* recordsIn(line, options);
+  const next = async (): Promise<Line | undefined> =>
+    start.shift() ?? ((await lines.next()).value as Line | undefined);
+  try {
+    for (let line = await next(); line !== undefined; line = await next()) {
+      if (line.number < fromLine) continue;
+      try {
+        yield* recordsIn(line, options);
+      } catch (error) {
+        if (!(error instanceof InputProblem) || parseExactly(line.text) !== undefined) throw error;
+        const isLast = (await next()) === undefined;
+        throw isLast ? new BrokenEnd(error.line, error.message) : error;
+      }
+    }
+  } finally {
+    await lines.return(undefined);
+  }
 }
 
 /** A line has one record, or one page of a listing. */

@@ -5,7 +5,7 @@
 
 import { archiveStart } from "../../storage/snapshots/backup-archive.ts";
 import { Buffer } from "node:buffer";
-import { InputProblem } from "./entry.ts";
+import { BrokenEnd, InputProblem } from "./entry.ts";
 
 /** The encoding is recognized from this many bytes. */
 export const startBytes = 65_536;
@@ -145,13 +145,13 @@ export class TextSource {
       try {
         return strict.decode(whole);
       } catch {
-        return this.#untilWrongLine(whole, strict);
+        return this.#untilWrongLine(whole, strict, isLast);
       }
     };
   }
 
   /** Returns the lines before the one that is not UTF-8, and sets `problem`. */
-  #untilWrongLine(bytes: Buffer, strict: TextDecoder): string {
+  #untilWrongLine(bytes: Buffer, strict: TextDecoder, isLast: boolean): string {
     let text = "";
     for (let start = 0; start < bytes.length;) {
       const length = bytes.subarray(start).findIndex((byte) => byte === 0x0a || byte === 0x0d);
@@ -161,7 +161,8 @@ export class TextSource {
         text += strict.decode(line);
       } catch {
         const number = this.#lineEnds + this.#lineEndsIn(text) + 1;
-        this.problem = new InputProblem(number, notUtf8(line));
+        const isCut = isLast && wholeLength(line) < line.length && length === -1;
+        this.problem = new (isCut ? BrokenEnd : InputProblem)(number, notUtf8(line));
         break;
       }
       start = end;

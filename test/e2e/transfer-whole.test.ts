@@ -129,6 +129,26 @@ scenario("an export without its end or without some keys needs --partial", async
   assert.match(await run(continued), /^0 imported 300 keys/);
 });
 
+scenario("an export that is cut within a line must be made again", async (scope) => {
+  const { kv, run, keysOf } = setUp(scope);
+  for (const key of ["a", "b", "c"]) await kv.put(`half/${key}`, "é");
+  await run("$kv export half/ > file; head -2 file > two");
+  // In the second line, in the last line, and in a character.
+  await run(`head -c $(($(wc -c < two) - 5)) file > 1; head -c $(($(wc -c < file) - 5)) file > 2
+    { cat two; printf '{"key":"half/c","value":"\\303'; } > 3`);
+  for (const input of ["1", "2", "3", "< 1", "< 2", "< 3"]) {
+    const said = await run(`$kv import --prefix 1 ${input}`);
+    assert.match(said, /^2 .*export that is cut.*export again.*--partial/);
+    assert.not.match(said, "--from-line");
+  }
+  assert.equal(await keysOf("1half/"), []);
+  for (const input of ["2", "< 3"])
+    assert.match(await run(`$kv import --partial ${input}`), /^0 imported 2 keys\n.*is cut/);
+  const damaged = "sed '2s/}$//' file | $kv import --partial";
+  assert.match(await run(damaged), /^2 .*line 2 is not valid JSON/);
+  assert.match(await run(`printf %s "$(cat file)" | $kv import`), /^0 imported 3 keys/);
+});
+
 scenario("an export has its indexes, and does not omit series or Deno KV", async (scope) => {
   const { kv, run } = setUp(scope);
   await run(`$kv put user/1 '{"a":1}'; $kv index create user/ a,b --flat; $kv export user/ > file`);
