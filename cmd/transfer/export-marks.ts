@@ -10,6 +10,9 @@ import { counted } from "../../server/store/format/counted.ts";
 import { InputProblem } from "./entry.ts";
 import type { InputRecord } from "./json-records.ts";
 
+/** The last line of an export that cannot be completed. It is not JSON, so that no program takes the file for a whole one. */
+export const incompleteLine = "kv export has failed here, and this file is incomplete\n";
+
 const isInconsistent = v.optional(v.boolean());
 const indexSchema = v.object({
   prefix: v.string(),

@@ -5,6 +5,7 @@
  * whole (`export-marks.ts`).
  */
 
+import { fstatSync } from "node:fs";
 import { shardOfKey, shardOfSelection } from "../../client/wire/shard-key.ts";
 import { creationCommand } from "../../server/features/indexes/index-text.ts";
 import { counted } from "../../server/store/format/counted.ts";
@@ -30,13 +31,11 @@ import {
 import { subcommand } from "../command-line/subcommand.ts";
 import { failureReason } from "../../server/store/failure.ts";
 import { ExportLines } from "./export-lines.ts";
+import { incompleteLine } from "./export-marks.ts";
 import { indexesOf } from "./indexes.ts";
 import { LeaseTimes } from "./lease-times.ts";
 import { leftOut, type Skipped } from "./left-out.ts";
 import { isReceipt } from "./receipts.ts";
-
-/** The last line of an export that cannot be completed. It is not JSON, so that no program takes the file for a whole one. */
-const incompleteLine = "kv export has failed here, and this file is incomplete\n";
 
 export const exportCommand = subcommand({
   usage: "export [prefix]",
@@ -54,17 +53,29 @@ export const exportCommand = subcommand({
     ...connectionFlags,
   },
   example: "kv export user/ > users.ndjson",
-  run({ words: [prefix = ""], flags: { after, revision: text, ...flags } }) {
+  async run({ words: [prefix = ""], flags: { after, revision: text, ...flags } }) {
     const parse = (each: string): number => wholeNumber(0)({ text: each, from: "--revision" });
-    return runExport(
-      prefix,
-      {
-        after,
-        revisions: text?.split(",").map(parse),
-        skipped: { series: flags["skip-series"] === true, denoKv: flags["skip-deno-kv"] === true },
-      },
-      dataTargetOf(flags),
-    );
+    const revisions = text?.split(",").map(parse);
+    const skipped = {
+      series: flags["skip-series"] === true,
+      denoKv: flags["skip-deno-kv"] === true,
+    };
+    const target = dataTargetOf(flags);
+    let hasKeys = false;
+    try {
+      return await runExport(
+        prefix,
+        { after, revisions, skipped, onKeys: () => (hasKeys = true) },
+        target,
+      );
+    } catch (error) {
+      // No output would pass for an export without keys. The file of a continued export lacks its end, and may be continued again.
+      const isUsage = error instanceof StartError && error.exitCode === exitCodes.usage;
+      const isContinued = after !== undefined && fstatSync(1).isFile();
+      if (!hasKeys && !isUsage && !isContinued && !process.stdout.isTTY)
+        await write(process.stdout, incompleteLine);
+      throw error;
+    }
   },
 });
 
@@ -76,7 +87,12 @@ interface Start {
 
 async function runExport(
   prefix: string,
-  { after, revisions, skipped }: Start & { readonly skipped: Skipped },
+  {
+    after,
+    revisions,
+    skipped,
+    onKeys,
+  }: Start & { readonly skipped: Skipped; readonly onKeys: () => void },
   target: DataTarget,
 ): Promise<never> {
   if (after !== undefined && !after.startsWith(prefix)) {
@@ -131,6 +147,7 @@ async function runExport(
           text += lines.add(entry);
           [ofLast, ofHeld] = [ofHeld, pages];
         }
+        if (text !== "") onKeys();
         if (!(await write(process.stdout, text))) process.exit();
         progress.show(() => `${counted(lines.count, "key", "keys")} …`);
       } while (start !== null);

@@ -36,7 +36,7 @@ import { requireKeyspace } from "../remote/keyspace-store.ts";
 import { QueueRenames } from "./queue-renames.ts";
 import { UnfitObjects } from "./unfit-objects.ts";
 import { UnfitQueues } from "./unfit-queues.ts";
-import { MarkReader } from "./export-marks.ts";
+import { incompleteLine, MarkReader } from "./export-marks.ts";
 import { createIndexes } from "./indexes.ts";
 import { Receipts } from "./receipts.ts";
 import { TargetQueues } from "./target-queues.ts";
@@ -85,6 +85,8 @@ export async function* recordsOf(
     if (next.done === true) break;
     start += next.value;
   }
+  if (start.startsWith(incompleteLine))
+    throw new InputProblem(null, "is an export that has failed and is incomplete; export again");
   if (source.guess !== null) options.note(source.guess);
   const format =
     options.format ?? options.formatOfName ?? (/^\s*[[{]/.test(start) ? "json" : "csv");

@@ -164,7 +164,11 @@ scenario("an export has its indexes, and does not omit series or Deno KV", async
   const body = denoWriteBytes({ absent: [], sets, enqueues: [] });
   const headers = { "content-type": "application/x-protobuf" };
   await kv.request({ method: "POST", path: "/v2/atomic_write", headers, body });
-  assert.match(await run("$kv export"), /^1 kv: .*kv backup.* --skip-series --skip-deno-kv /);
+  assert.match(await run("$kv export > all"), /^1 kv: .*kv backup.* --skip-series --skip-deno-kv /);
+  for (const command of ["$kv import all", "$kv export 2> log | $kv import"])
+    assert.match(await run(command), /^2 .*export that has failed.*nothing was imported/);
+  assert.match(await run("$kv export none/ | $kv import"), /^0 imported 0 keys/);
+  assert.is(await run("$kv export --after a 2> log >> more; cat more"), "0 ");
   assert.match(await run("$kv export --skip-series --skip-deno-kv > all"), /^0 kv: left out/);
   assert.match(await run("$kv export user/"), /^0 /);
 });
