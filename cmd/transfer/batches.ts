@@ -47,6 +47,12 @@ interface Part {
 /** `skipped` has the keys that were not stored, because they exist. */
 type Stored = Result<{ readonly skipped: readonly Exported[] }>;
 
+interface Differing {
+  readonly key: string;
+  /** The names of the parts that differ. */
+  readonly parts: readonly string[];
+}
+
 /** What happens to a key that exists. With `compare` it stays, and is reported if it differs from the input. */
 export type Existing = "compare" | "skip" | "replace";
 
@@ -56,7 +62,7 @@ export class BatchWriter implements Batches {
   /** The number of keys that exist with other content. */
   differing = 0;
   /** The first of these keys. */
-  readonly #differingKeys: string[] = [];
+  readonly #differingKeys: Differing[] = [];
   readonly #store: Pick<RemoteStore, "send" | "get">;
   readonly #layout: ShardLayout | null;
   /** By shard. */
@@ -103,11 +109,14 @@ export class BatchWriter implements Batches {
         const stored = await (replaces ? this.#send(puts) : this.#sendIfAbsent(puts));
         if (!stored.ok) return [withDatesExplained(stored, puts)];
         const compares = this.#existing === "compare";
-        const left = compares ? await this.#differingOf(stored.skipped) : stored;
+        const left = compares
+          ? await this.#differingOf(stored.skipped)
+          : { ...stored, differing: [] };
         if (!left.ok) return [left];
-        this.count += puts.length - left.skipped.length;
-        if (compares) this.#report(left.skipped);
-        else this.#skipped += left.skipped.length;
+        const skipped = compares ? 0 : stored.skipped.length;
+        this.count += puts.length - left.differing.length - skipped;
+        this.#report(left.differing);
+        this.#skipped += skipped;
         this.#parts.delete(shard);
         return [];
       }),
@@ -116,30 +125,37 @@ export class BatchWriter implements Batches {
     if (failure !== undefined) throw new StoreRefused(failure);
   }
 
-  async #differingOf(puts: readonly Exported[]): Promise<Stored> {
-    const skipped: Exported[] = [];
+  async #differingOf(
+    puts: readonly Exported[],
+  ): Promise<Result<{ readonly differing: Differing[] }>> {
+    const differing: Differing[] = [];
     const answers = await Promise.all(
       puts.map(async (put) => ({ put, found: await this.#store.get(put.key) })),
     );
     for (const { put, found } of answers) {
       if (!found.ok) return found;
       // The key may have expired since the write has found it.
-      if (found.row === null ? !expires(put) : !isSame(found.row, put)) skipped.push(put);
+      if (found.row === null && expires(put)) continue;
+      const parts = found.row === null ? ["value"] : differingParts(found.row, put);
+      if (parts.length > 0) differing.push({ key: put.key, parts });
     }
-    return { ok: true, skipped };
+    return { ok: true, differing };
   }
 
-  #report(puts: readonly Exported[]): void {
-    this.differing += puts.length;
+  #report(keys: readonly Differing[]): void {
+    this.differing += keys.length;
     const room = listedMax - this.#differingKeys.length;
-    this.#differingKeys.push(...puts.slice(0, room).map(({ key }) => key));
+    this.#differingKeys.push(...keys.slice(0, room));
   }
 
   notes(): string[] {
     if (this.differing > 0) {
-      const keys = listed(this.#differingKeys) + (this.differing > listedMax ? ", …" : "");
+      const keys = this.#differingKeys.map(
+        ({ key, parts }) => `${listed([key])} (${parts.join(", ")})`,
+      );
+      if (this.differing > listedMax) keys.push("…");
       const exist = counted(this.differing, "key exists", "keys exist");
-      return [`${exist} with another value, content type or expiry: ${keys}`];
+      return [`${exist} with other content: ${keys.join(", ")}`];
     }
     if (this.#skipped === 0) return [];
     return [
@@ -179,13 +195,17 @@ const expires = ({ ttlMs, expiresAtMs }: Exported): boolean =>
   ttlMs !== undefined || expiresAtMs !== undefined;
 
 /** Times to live run down, so they are not compared. A missing content type equals any other. */
-function isSame(row: Row, put: Exported): boolean {
+function differingParts(row: Row, put: Exported): string[] {
   const hasSameExpiry =
     put.keepsDeadline === true ||
     (expires(put) === (row.ttlMs !== undefined || row.lease !== undefined) &&
       (put.expiresAtMs === undefined || put.expiresAtMs === dateOf(row.expiresMs)));
   const hasSameType = !row.contentType || !put.contentType || row.contentType === put.contentType;
-  return hasSameExpiry && hasSameType && areEqualBytes(row.value, put.value);
+  return [
+    ...(areEqualBytes(row.value, put.value) ? [] : ["value"]),
+    ...(hasSameType ? [] : ["content type"]),
+    ...(hasSameExpiry ? [] : ["expiry"]),
+  ];
 }
 
 /** A node of an earlier version does not know the field of a date. A later node rejects a date until all are upgraded. */

@@ -31,17 +31,22 @@ scenario("an import keeps a newer value and fails, and an equal value passes", a
   for (const key of ["new/a", "new/b"]) await kv.put(key, "old");
   assert.match(await run("$kv export new/ > file; $kv import file"), /^0 imported 2 keys/);
   await kv.put("new/a", "newer");
-  assert.match(await run("$kv import file"), /^1 kv: 1 key exists .*: new\/a\n.*--replace/);
+  assert.match(
+    await run("$kv import file"),
+    /^1 kv: 1 key exists .*: new\/a \(value\)\n.*--replace/,
+  );
   assert.match(await run("$kv import file --if-absent"), /^0 imported 0 keys/);
   assert.is((await kv.get("new/a"))?.text(), "newer");
   assert.match(await run("$kv import file --replace"), /^0 imported 2 keys/);
   assert.is((await kv.get("new/a"))?.text(), "old");
   const twice = (second: number) => run(`printf 'key,value\\nr,1\\nr,${second}' | $kv import`);
-  assert.match(await twice(2), /^1 .*1 key exists .*: r\n/s);
+  assert.match(await twice(2), /^1 .*1 key exists .*: r \(value\)\n/s);
   assert.match(await twice(1), /^0 /);
   assert.match(await run(`echo '{"m":1,"m":2}' | $kv import`), /^2 .*repeats the key m/);
   const expiring = `echo '{"key":"r","value":"1","ttl":"1h"}' | $kv import`;
-  assert.match(await run(expiring), /^1 .*or expiry: r\n/s);
+  assert.match(await run(expiring), /^1 .*: r \(expiry\)\n/s);
+  const typed = `echo '{"key":"new/a","value":"x","contentType":"text/html"}' | $kv import`;
+  assert.match(await run(typed), /^1 .*: new\/a \(value, content type\)\n/s);
 });
 
 scenario("a repeated import adds no finished job, and no message", async (scope) => {
