@@ -271,7 +271,8 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
   const accept = async (read: Pass): Promise<void> => {
     if (store === null || queues === null || onlyCalls) return;
     read.requireFittingQueues();
-    if (!flags.again) await read.receipts.requireFirstTime(store, queues);
+    if (!flags.again)
+      await read.receipts.requireFirstTime(store, queues, { isContinued: options.fromLine > 1 });
     if (flags["skip-indexes"]) return;
     const { prefix } = options.names;
     const indexes = read.marks.indexes.map((each) => ({ ...each, prefix: prefix + each.prefix }));

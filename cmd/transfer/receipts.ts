@@ -37,6 +37,21 @@ interface Owner {
 const receiptKey = ({ name, hash, jobs }: Owner): string =>
   `${name}${jobs === null ? "///" : "/"}imported/${hash.copy().digest("hex").slice(0, 32)}`;
 
+/** Throws a `StoreRefused`. */
+async function hasReceipt(store: RemoteStore, queue: string): Promise<boolean> {
+  const prefix = `${queue}/imported/`;
+  let after: string | null = null;
+  do {
+    const page = await store.list({ prefix, limit: 100, keysOnly: false, after });
+    if (!page.ok) throw new StoreRefused(page);
+    // A longer key is the receipt of a queue whose name begins with the prefix.
+    if (page.rows.some((row) => isReceipt(row) && !row.key.includes("/", prefix.length)))
+      return true;
+    after = page.more ? page.last : null;
+  } while (after !== null);
+  return false;
+}
+
 export class Receipts {
   readonly #queues = new Map<string, Owner>();
   readonly #kinds = new Map<string, Owner>();
@@ -58,13 +73,21 @@ export class Receipts {
     return [...this.#queues.values(), ...this.#kinds.values()];
   }
 
-  /** Throws a `StartError` if the import could add a job or a call for the second time, and a `StoreRefused`. */
-  async requireFirstTime(store: RemoteStore, target: TargetQueues): Promise<void> {
+  /**
+   * Throws a `StartError` if the import could add a job or a call for the second time, and a `StoreRefused`. A continued import
+   * has only a part of its jobs, so it would not know its own receipt from that of another import.
+   */
+  async requireFirstTime(
+    store: RemoteStore,
+    target: TargetQueues,
+    { isContinued }: { readonly isContinued: boolean },
+  ): Promise<void> {
     for (const owner of this.#owners) {
       const found = await store.get(receiptKey(owner));
       if (!found.ok) throw new StoreRefused(found);
-      if (found.row === null) continue;
       const { name, jobs } = owner;
+      const isSame = found.row !== null;
+      if (!isSame && (jobs === null || isContinued || !(await hasReceipt(store, name)))) continue;
       if (jobs !== null) {
         // The import skips a job whose id is taken.
         const taken = await target.takenIdsOf(name);
@@ -72,7 +95,7 @@ export class Receipts {
       }
       const what = jobs === null ? "alarms and messages of the kind" : "jobs of the queue";
       throw new StartError(
-        `an earlier import had the same ${what} ${renderKey(name)}, and they may have run; --again adds the missing ones, even if they then run twice`,
+        `an earlier import had ${isSame ? "the same " : ""}${what} ${renderKey(name)}, and they may have run; --again adds the missing ones, even if they then run twice`,
         exitCodes.refused,
       );
     }

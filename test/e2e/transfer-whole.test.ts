@@ -63,6 +63,22 @@ scenario("a repeated import adds no finished job, and no message", async (scope)
   assert.match(await run("$kv import calls && $kv import calls"), /^1 imported 1 .*kind show/s);
 });
 
+scenario("a newer export of a queue adds no finished job", async (scope) => {
+  const { kv, run } = setUp(scope);
+  for (const value of ["1", "2"]) await kv.jobs("grown").add(value);
+  assert.match(await run("$kv export grown/ | $kv import --prefix b"), /^0 /);
+  await must(await kv.jobs("bgrown").take(), "the job is due").finish();
+  await kv.jobs("grown").add("3");
+  const newer = "$kv export grown/ > file 2> log; $kv import file --prefix";
+  assert.match(await run(`${newer} b`), /^1 .*had jobs of the queue bgrown.*--again/);
+  assert.is((await kv.jobs("bgrown").status()).due, 1);
+  await kv.put("cgrown/imported/by", "a user");
+  assert.match(await run(`${newer} c`), /^0 /);
+  assert.match(await run(`${newer} b --from-line 2`), /^0 /);
+  assert.match(await run(`${newer} b --again`), /^0 /);
+  assert.is((await kv.jobs("bgrown").status()).due, 3);
+});
+
 scenario("a key of a lease expires, and an older export needs a flag", async (scope) => {
   const { kv, run, keysOf } = setUp(scope);
   const id = /lease (\d+)/.exec(await run("$kv lease grant 1h"))?.[1];
