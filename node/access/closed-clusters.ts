@@ -28,13 +28,13 @@ interface ClosableStore {
   readonly tokenTable: Pick<ReplicaStore["tokenTable"], "closed" | "hasClosedMark">;
 }
 
-/** Makes the mark now, or after the first token. Tries again until there is one. */
+/** Makes the mark now, or after the first token. Tries again until there is one. A node with `--open` makes none. */
 export function keepClosed(
   { tokens, tokenTable }: ClosableStore,
   { config: { isOpen }, identity, clock, isOver, closed }: KeepClosedOptions,
 ): void {
   const close = async (): Promise<void> => {
-    if (tokenTable.hasClosedMark || isOver()) return;
+    if (isOpen || tokenTable.hasClosedMark || isOver()) return;
     const failure = await tokens.close();
     if (failure !== null) clock.after(retryMs, () => void close());
   };

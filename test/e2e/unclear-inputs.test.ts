@@ -47,9 +47,22 @@ const deletion = (bounds: object): string =>
 
 scenario("a node deletes all keys only if the request says all", async (scope) => {
   const { kv } = await scene(scope);
-  for (const query of ["?prefix=", "?start=", "?prefix=&limit=5", "?all=", "?all=true&end=z", "/:"])
+  for (const query of [
+    "?prefix=",
+    "?start=",
+    "?prefix=&limit=5",
+    "?all=",
+    "?all=true&end=z",
+    "?start=&end=z",
+    "/:",
+  ])
     assert.is(await send(`DELETE /v1/kv${query}`), 400, query);
-  for (const bounds of [{ prefix: "" }, { startBase64: "" }, { all: true, prefix: "o" }])
+  for (const bounds of [
+    { prefix: "" },
+    { startBase64: "" },
+    { start: "", end: "z" },
+    { all: true, prefix: "o" },
+  ])
     assert.is(await send("POST /v1/txn", deletion(bounds)), 400);
   assert.is(await kv.count(), 1);
   for (const [request, body] of [

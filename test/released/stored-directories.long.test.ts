@@ -59,14 +59,19 @@ scopedTest("the data directories of 5eab9d2 open with everything in them", async
   await cluster.assertSameState();
 });
 
+scopedTest("the nodes of 2b670db5 open with their stored hash", async (scope) => {
+  // Without `--open`, the nodes would at once store that the cluster stays closed, which changes the hash.
+  const cluster = await openStored(scope, unpackStored(scope, "2b670db5"), { flags: ["--open"] });
+  if (cluster === null) return skipped(portsInUse);
+  for (const node of cluster.nodes)
+    assert.is((await node.status()).stateHash, allKinds.stateHash, `node ${node.id}`);
+});
+
 scopedTest("the nodes and the standby of 2b670db5 open with everything in them", async (scope) => {
-  const { tokens, stateHash } = allKinds;
+  const { tokens } = allKinds;
   const directory = unpackStored(scope, "2b670db5");
   const cluster = await openStored(scope, directory, { token: tokens.ops });
   if (cluster === null) return skipped(portsInUse);
-  // The report of the standby changes the hash, so the standby is compared with its source at the end.
-  for (const node of cluster.nodes)
-    assert.is((await node.status()).stateHash, stateHash, `node ${node.id}`);
   const standby = await openStandby(scope, directory, { tokens });
   await until("the standby is ready", commandMs, () => standby.isReady());
   for (const node of [...cluster.nodes, standby]) {

@@ -25,7 +25,7 @@ import {
   type ValuesOf,
 } from "../../store/field.ts";
 import { keyOfPath } from "../../store/format/key-path.ts";
-import type { RowSelection } from "../../store/options.ts";
+import { backwardsProblem, type RowSelection } from "../../store/options.ts";
 
 // ------------------------------------------------------------------ which keys
 
@@ -86,7 +86,7 @@ export const isBackwards = ({ start, end }: Omit<SelectionValues, "prefix">): bo
   start !== undefined && end !== undefined && compareKeys(start, end) > 0;
 
 export function selectionIn(values: SelectionValues): Result<{ readonly selection: RowSelection }> {
-  if (isBackwards(values)) return badRequest("`end` is before `start`; exchange them", "end");
+  if (isBackwards(values)) return badRequest(`\`end\` ${backwardsProblem(values.end)}`, "end");
   const { prefix, start, end } = values;
   return { ok: true, selection: definedIn({ prefix, start, end }) };
 }

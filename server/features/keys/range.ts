@@ -20,6 +20,7 @@ import type { Arrived } from "../../api/operations/operation.ts";
 import { allField, unclearDeletion } from "../../api/operations/whole-deletion.ts";
 import { defaultLimits } from "../../limits.ts";
 import { type Failure, badRequest } from "../../store/failure.ts";
+import { emptyStartProblem } from "../../store/options.ts";
 import {
   documented,
   optionalField,
@@ -136,7 +137,12 @@ export const countRange = answeredWith(listRange, countSchema);
 export type RowPage = Extract<ListAnswer, { readonly ok: true }>;
 
 const unclear = (values: KeyBounds & { readonly all?: boolean | undefined }): Failure | null =>
-  unclearDeletion({ all: values.all, hasBound: isBounded(values) }, "`prefix`, `start` or `end`");
+  values.start === "" && isBounded(values)
+    ? badRequest(`\`start\` ${emptyStartProblem}`, "start")
+    : unclearDeletion(
+        { all: values.all, hasBound: isBounded(values) },
+        "`prefix`, `start` or `end`",
+      );
 
 export const deleteRange = operation({
   id: "deleteRange",

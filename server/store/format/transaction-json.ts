@@ -20,7 +20,7 @@ import {
 } from "./deadline.ts";
 import { Fields, reading } from "./json-fields.ts";
 import { unreachable } from "../../base/assert.ts";
-import { rangeOf, type RowSelection } from "../options.ts";
+import { backwardsProblem, emptyStartProblem, rangeOf, type RowSelection } from "../options.ts";
 import {
   queueNameBytesMax,
   conditionsMax,
@@ -243,6 +243,7 @@ function readBounds(fields: Fields): RowSelection {
 function readDeletedRange(fields: Fields): KeyRange {
   const selection = readBounds(fields);
   const all = fields.boolean("all", false);
+  if (selection.start === "" && isBounded(selection)) fields.fail("start", emptyStartProblem);
   if (all !== isBounded(selection)) return all ? rangeOf({}) : readRange(fields, selection);
   return all
     ? fields.fail("all", "cannot be combined with `prefix`, `start` or `end`; use one of them")
@@ -258,7 +259,7 @@ function readRange(fields: Fields, selection = readBounds(fields)): KeyRange {
   if (Object.keys(selection).length === 0)
     fields.fail("prefix", "is missing; give `prefix`, `start` or `end`");
   if (start !== undefined && end !== undefined && compareKeys(start, end) > 0) {
-    fields.fail("end", "is before `start`; exchange them");
+    fields.fail("end", backwardsProblem(end));
   }
   return rangeOf(selection);
 }
