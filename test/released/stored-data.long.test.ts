@@ -177,7 +177,7 @@ for (const [release, sample] of keyspaceSamples) {
     const { tokens, nodeFlags: flags } = sample;
     const standby = await openStandby(scope, unpackStored(scope, release), { tokens, flags });
     await until("the standby is promoted", commandMs, async () => {
-      const { status, text } = await standby.ask("POST", "/v1/standby/promote");
+      const { status, text } = await standby.ask("POST", "/v1/standby/promote?acceptLoss");
       assert.is(status, 200, text);
       return true;
     });

@@ -117,7 +117,7 @@ stage("the standby is promoted with all data, and its service continues", async 
   await assertShardsCaughtUp(standby, cluster);
   const rows = await rowsAt(cluster.node(1));
   await cluster.stopAll();
-  const { code, text } = await kvAt(scope, standby, "standby", "promote");
+  const { code, text } = await kvAt(scope, standby, "standby", "promote", "--accept-loss");
   assert.is(code, 0, text);
   assert.equal(await rowsAt(standby), rows);
   await Promise.all(callers.map((caller) => caller.continueAt([urlOfNode(standby)])));
