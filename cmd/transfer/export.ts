@@ -70,7 +70,9 @@ export const exportCommand = subcommand({
       );
     } catch (error) {
       // No output would pass for an export without keys. The file of a continued export lacks its end, and may be continued again.
-      const isUsage = error instanceof StartError && error.exitCode === exitCodes.usage;
+      const isUsage =
+        error instanceof UsageError ||
+        (error instanceof StartError && error.exitCode === exitCodes.usage);
       const isContinued = after !== undefined && fstatSync(1).isFile();
       if (!hasKeys && !isUsage && !isContinued && !process.stdout.isTTY)
         await write(process.stdout, incompleteLine);
