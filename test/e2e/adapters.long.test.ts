@@ -104,8 +104,9 @@ scenario("unstorage's HTTP driver works on all keys together", async (scope) => 
   // A storage clears all of a driver, or nothing; the driver knows parts.
   await driver.clear?.("user:", {});
   assert.equal((await storage.getKeys()).sort(), ["picture", "soon"]);
-  await storage.clear();
-  assert.is(store.rows.size, 0);
+  // The driver cannot say `all`, so it does not delete the keys of other programs.
+  assert.match(await storage.clear().then(String, String), "400");
+  assert.equal((await storage.getKeys()).sort(), ["picture", "soon"]);
 });
 
 scenario("Better Auth keeps sessions and rate limits in it", async (scope) => {

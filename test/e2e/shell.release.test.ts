@@ -200,7 +200,7 @@ scenario(
     assert.match(wrong.err, /^error: there is no command bogus/);
     const refused = await run("printf 'incr a\\nexit' | $kv shell");
     assert.equal([refused.code, refused.out], [1, ""]);
-    const json = await run("printf '.mode json\\nincr a' | $kv shell");
+    const json = await run("printf '.bail off\\n.mode json\\nincr a' | $kv shell");
     assert.equal([json.code, json.err], [1, ""]);
     assert.match(json.out, /\n\{"ok":false,/);
     const warned = await run("echo 'list --revrese' | $kv shell");
