@@ -47,7 +47,7 @@ export async function deleteFolder(
   }
 }
 
-/** Asks again if the number of keys changes during the question. The third question names no number, because a busy folder has none. */
+/** Asks again if the number of keys changes during the question. The third question names no number, because the number of a busy folder keeps changing. */
 async function confirmedCount(
   folder: string,
   first: number,

@@ -53,7 +53,7 @@ interface Differing {
   readonly parts: readonly string[];
 }
 
-/** What happens to a key that exists. With `compare` it stays, and is reported if it differs from the input. */
+/** The treatment of an existing key. With `compare`, the key stays, and is reported if it differs from the input. */
 export type Existing = "compare" | "skip" | "replace";
 
 export class BatchWriter implements Batches {

@@ -37,7 +37,7 @@ export interface ReaderOptions {
   readonly holdsDates?: boolean;
   /** Default: `replace`. */
   readonly existing?: Existing;
-  /** What happens to a key of a lease whose remaining time is not known. Default: an error. */
+  /** The treatment of a leased key whose remaining time is unknown. Default: an error. */
   readonly leased?: "keep" | "skip" | undefined;
   /** The column or field with the time to live. */
   readonly ttlColumn?: string | undefined;
@@ -92,7 +92,7 @@ export class EntryReader {
     try {
       const entry = this.#read(input);
       const isRepeated = entry !== null && this.#repeats.add(entry.key);
-      // Of two equal names in an object, the parser keeps one value. So the cluster could not compare them.
+      // If an object has a name twice, the parser keeps one value. So the cluster could not compare them.
       if (isRepeated && line === null && this.#options.existing === "compare") {
         const advice = "--replace keeps the last value";
         throw new InputProblem(null, `repeats the key ${renderKey(entry.key)}; ${advice}`);

@@ -2,8 +2,8 @@
  * Keeps a repeated import from adding a job or a message twice. A job or a call that has run leaves no key, so the import
  * leaves a *receipt* in each queue and kind before it stores the first job or activates the first call:
  *
- *   QUEUE/imported/HASH      HASH is that of the keys of the queue's jobs in the input
- *   KIND///imported/HASH     HASH is that of the index keys of the kind's pending calls
+ *   QUEUE/imported/HASH      HASH covers the keys of the queue's jobs in the input
+ *   KIND///imported/HASH     HASH covers the index keys of the kind's pending calls
  *
  * A receipt is deleted with the prefix of its queue or kind. Exports leave receipts out.
  */

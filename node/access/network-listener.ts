@@ -1,4 +1,4 @@
-/** What a node needs before it serves HTTP on a network address. The checks change no file. */
+/** The checks before a node serves HTTP on a network address. They change no file. */
 
 import { tokenKeyStart, TokenTable } from "../../server/api/access/token-table.ts";
 import { formatAddress } from "../../server/socket/address.ts";

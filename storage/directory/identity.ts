@@ -17,7 +17,7 @@ export interface Identity {
   readonly clusterId: string | null;
   /** The members at the formation of the cluster. Empty before. */
   readonly members: readonly Member[];
-  /** The cluster asks for tokens even if it has none: this node has formed it on a network, or has seen it closed there. */
+  /** The cluster asks for tokens even before it has one: this node has formed it on a network, or has seen it closed there. */
   readonly asksForTokens?: true;
   /** Owner of the files before `kv recover`. Set only while that command or a promotion is under way. */
   readonly formerOwner?: Owner;
