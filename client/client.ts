@@ -312,8 +312,6 @@ export class Client {
     const port: RequestPort = {
       request: (request, asked) => this.#sender.request(request, asked),
       read: (request, asked) => this.#sender.read(request, asked),
-      newKey: connections.newKey,
-      newLastingKey: connections.newLastingKey,
       layout: part === null && map !== null ? () => map.layout : () => null,
       shards: () => this.#shards().map((shard) => shard.#port),
       warn,
@@ -639,7 +637,7 @@ export class Client {
         return this.#requests.ask({ ...call, ...always, headers });
       },
       repeat: (call) => this.#requests.ask({ ...call, ...always }),
-      newKey: ({ waitMs = 0 }) => this.#connections.newLastingKey(this.#timeoutMs + waitMs),
+      newKey: (call) => this.#sender.newKey(call),
       isInProcess: this.#connections.isInProcess,
       closing: this.#signal,
     };
@@ -667,13 +665,13 @@ export class Client {
       isolation: this.#connections.isolation,
       sharesRequests,
       batch: (call) => this.#locks.enter({ ...call, isBatch: true }),
-      newKey: () => this.#connections.newLastingKey(this.#timeoutMs),
+      newKey: () => this.#sender.newKey({}),
       addBatch: (call) => {
         const batch = { ...call, isBatch: true };
         return this.#sender.request(batch, { idempotencyKey: this.#sender.newKey({}) });
       },
       add: (call, signal) =>
-        this.request(call, { idempotencyKey: this.#sender.newKey({}), ...(signal && { signal }) }),
+        this.request(call, { idempotencyKey: this.#sender.newKey({}), signal }),
       write: (call) => this.#locks.enter(call),
       writeUncut: (call) => this.#locks.enter({ ...call, isUncut: true }),
       // With `eachNodeOnce` there is no second round, so the claim goes to a node that has just answered.

@@ -225,8 +225,7 @@ export class ClusterAdmin {
     ];
     const path = `/v1/backup${query.length === 0 ? "" : `?${query.join("&")}`}`;
     const call = { method: "GET", path, isExclusive: true } as const;
-    const options = signal === undefined ? {} : { signal };
-    const { body } = await this.#port().open({ ...call, waitMs: backupMsMax }, options);
+    const { body } = await this.#port().open({ ...call, waitMs: backupMsMax }, { signal });
     if (body === null) throw notOfNode();
     return body;
   }

@@ -27,7 +27,12 @@ import {
 import { plainView } from "../keys/transaction.ts";
 import { abortedBy } from "../requests/limit.ts";
 import { checkOptions } from "../requests/option-checks.ts";
-import { optionsAtCall, type CallOptions, type RecencyOptions } from "../requests/options.ts";
+import {
+  onlySignal,
+  optionsAtCall,
+  type CallOptions,
+  type RecencyOptions,
+} from "../requests/options.ts";
 import type { RequestPort } from "../requests/port.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { queryText } from "../requests/request-parts.ts";
@@ -142,7 +147,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
   async create(options: IndexCreateOptions = {}): Promise<{ readonly created: boolean }> {
     const { wait, signal } = checkOptions("index.create", options);
     const waits = checkedFlag(wait, "wait") ?? true;
-    await this.#checkStored(signal === undefined ? {} : { signal }).catch((error: unknown) => {
+    await this.#checkStored({ signal }).catch((error: unknown) => {
       throw KvError.is(error) ? error.withOutcome("not_applied") : error;
     });
     const { created, state } = await this.#change("PUT", signal);
@@ -198,7 +203,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
   async #change(method: "PUT" | "DELETE", signal: AbortSignal | undefined) {
     const path = `/v1/indexes${queryText(definitionParameters(this.#definition), "not_applied")}`;
     // It gets an idempotency key. Otherwise a late duplicate of a drop could delete an index that was created again.
-    const sent = this.#port.request({ method, path }, signal === undefined ? {} : { signal });
+    const sent = this.#port.request({ method, path }, { signal });
     return jsonOf(await sent);
   }
 
@@ -221,7 +226,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
   /** Lists in the order of the fields, and then of the keys. A key whose fields change meanwhile can be missed. See also `once`. */
   list(query?: IndexSelection<Values> & IndexListOptions): IndexListing<Item> {
     const given: GivenQuery = checkOptions("index.list", query ?? {});
-    const call = callOf(given);
+    const call = onlySignal(given);
     return indexListing(this.#pages(given), (row) => this.#view(entryOfJson(row), call));
   }
 
@@ -236,10 +241,10 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     query?: IndexSelection<Values> & Omit<IndexListOptions, "limit" | "cursor">,
   ): Promise<Item | undefined> {
     const given: GivenQuery = checkOptions("index.first", query ?? {});
-    const [source, call] = [this.#source(given), callOf(given)];
+    const [source, call] = [this.#source(given), onlySignal(given)];
     const page = { ...this.#pageOptions(given), limit: 1 };
     const ask = (read: RecencyOptions) =>
-      this.#port.keys.list({ ...page, ...callOf(read) }, source);
+      this.#port.keys.list({ ...page, ...onlySignal(read) }, source);
     const row = await firstLiveRow(this.#port, ask, recencyOf(given));
     return row && ((await this.#view(entryOfJson(row), call)) ?? undefined);
   }
@@ -269,7 +274,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
       checkDeletedQuery(given);
       const pages = this.#pages(given, { keysOnly: true, once: false });
       const txn = () => this.#port.keys.txn(plainView);
-      return deletePages(pages, { txn, effect, call: callOf(given) });
+      return deletePages(pages, { txn, effect, call: onlySignal(given) });
     });
   }
 
@@ -299,8 +304,6 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
 }
 
 type GivenQuery = GivenSelection & IndexListOptions;
-
-const callOf = ({ signal }: CallOptions): CallOptions => (signal === undefined ? {} : { signal });
 
 const recencyOf = ({ signal, level, minRevision, maxStale }: RecencyOptions) =>
   ({ signal, level, minRevision, maxStale }) as RecencyOptions;

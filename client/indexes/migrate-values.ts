@@ -47,7 +47,7 @@ export function migrateValues<T>(
   const after = given.after ?? undefined;
   const definition = indexDefinition(prefix, fields, { flat });
   const typed = new TypedFields(codec, definition);
-  const call = signal === undefined ? {} : { signal };
+  const call = { signal };
   const { keys } = indexPortOf(client);
 
   async function migrateOne(listed: Entry): Promise<keyof MigratedValues | null> {

@@ -113,7 +113,7 @@ export class OwnAdds {
 
   #keyedWriteOf({ path, body, signal }: Adding): KeyedWrite {
     const idempotencyKey = this.#port.newKey();
-    const options = { idempotencyKey, ...(signal && { signal }) };
+    const options = { idempotencyKey, signal };
     return this.#keyed.writeOf(addCall(path, body), idempotencyKey, options);
   }
 

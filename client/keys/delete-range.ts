@@ -48,7 +48,7 @@ export async function deleteSelected(
     throw badArgument(detail, "idempotencyKey", { outcome: "not_applied" });
   }
   const given = Object.fromEntries(names.map((name) => [name, selection[name]]));
-  return deleteListed(port, { ...bounds, ...given, limit }, signal === undefined ? {} : { signal });
+  return deleteListed(port, { ...bounds, ...given, limit }, { signal });
 }
 
 async function deleteInBounds(
@@ -81,7 +81,7 @@ async function deleteFirst(
   split: SplitWrite,
   { prefix, start, end, limit = 0, signal }: Selection & DeleteRangeOptions,
 ): Promise<WholeWrite> {
-  const options = signal === undefined ? {} : { signal };
+  const options = { signal };
   for (let left = limit; ;) {
     const keys: string[] = [];
     let listedAt = 0;

@@ -151,7 +151,7 @@ async function instantParameters(
   { collector, signal }: PageOptions,
   page: Readonly<Record<string, unknown>>,
 ): Promise<InstantParameters> {
-  const status = await collector?.status(signal === undefined ? {} : { signal });
+  const status = await collector?.status({ signal });
   const { limits } = status as { readonly limits?: Readonly<Record<string, number>> };
   if (limits?.["historyBytesMax"] === 0) return {};
   const { revision, revisions } = page;

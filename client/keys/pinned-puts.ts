@@ -35,7 +35,7 @@ export async function fetchStored(
   options: RequestOptions,
 ): Stored {
   const { signal, idempotencyKey } = options;
-  const call = signal === undefined ? {} : { signal };
+  const call = { signal };
   try {
     let entry = await read(call);
     if (revision === undefined) return entry?.value;

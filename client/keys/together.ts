@@ -30,6 +30,7 @@ import { ShardQueues, type LayoutQueues } from "./shard-queues.ts";
 import { isPlainKey, isPlainWrite, type SharedWrite } from "./shared-write.ts";
 import { BatchSupport } from "../requests/batch-support.ts";
 import type { Call, Reply } from "../requests/call.ts";
+import { newIdempotencyKey } from "../requests/idempotency-key.ts";
 import {
   sharesRevision,
   type CallOptions,
@@ -48,7 +49,7 @@ const unitBytes = 6;
 
 const readingPost = { method: "POST", write: false, repeatable: true } as const;
 
-export interface TogetherPort extends Pick<RequestPort, "layout" | "newKey"> {
+export interface TogetherPort extends Pick<RequestPort, "layout"> {
   /** Whether writes get an idempotency key. */
   readonly hasIdempotencyKeys: boolean;
   /** Whether writes of any kind may share a revision. */
@@ -225,7 +226,7 @@ export class Together {
     const support = callsPath === null ? this.#plainSupport : this.#callsSupport;
     if (support.isRefused) return null;
     const path = callsPath ?? "/v1/batch";
-    const headers = repeatable ? { "Idempotency-Key": this.#port.newKey(timeoutMs) } : {};
+    const headers = repeatable ? { "Idempotency-Key": newIdempotencyKey(timeoutMs) } : {};
     const body = writesBody(writes);
     let reply: Reply;
     try {

@@ -53,7 +53,7 @@ export async function update(
   { key, ttl = "keep", expiresAt, signal }: UpdateOptions & { readonly key: string },
   change: ChangeOf<Entry | undefined, NewValue>,
 ): Promise<Entry | undefined> {
-  const call = signal === undefined ? {} : { signal };
+  const call = { signal };
   const ends = signal === undefined ? port.closing : AbortSignal.any([port.closing, signal]);
   const given = expiresAt !== undefined ? { expiresAt } : ttl === "keep" ? null : { ttl };
   for (let tries = 1; ; tries++) {

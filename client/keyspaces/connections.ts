@@ -20,7 +20,6 @@ import type { LocalWorkers } from "../requests/local-workers.ts";
 import { DirectRequests, type DirectPort } from "../requests/direct.ts";
 import { Discovery } from "../requests/discovery.ts";
 import { Endpoints } from "../requests/endpoints.ts";
-import { newIdempotencyKey, TimedKeyOffer } from "../requests/idempotency-key.ts";
 import type { Exchange } from "../requests/exchange.ts";
 import { observed } from "../requests/observer.ts";
 import { checkOptions } from "../requests/option-checks.ts";
@@ -74,12 +73,6 @@ export class Connections<C> {
   readonly isolation: JobIsolation = new JobIsolation();
   /** Whether calls may share a request. By default, a program that sends the requests itself sees one request for each call. */
   readonly sharesRequests: () => boolean;
-  /** Makes an idempotency key for a call that is repeated for at most `callMs`. */
-  readonly newKey = (callMs: number): string =>
-    newIdempotencyKey(callMs, this.#ways.timedKeys?.isValid ?? this.#endpoints.hasTimedKeys);
-  /** Makes a key that several calls or a body may carry. It ignores offers, because only the key of one call is tied to a cluster. */
-  readonly newLastingKey = (callMs: number): string =>
-    newIdempotencyKey(callMs, this.#endpoints.hasTimedKeys);
   readonly #endpoints: Endpoints;
   readonly #ways: Omit<RequestLoopOptions, "endpoints" | "keyspace">;
   /** The open clients that `keyspace()` has returned, by name. */
@@ -128,7 +121,6 @@ export class Connections<C> {
     this.workers = local?.workers;
     this.isNodeReplaced = () => local?.isReplaced === true;
     this.#endpoints = connection.endpoints;
-    const needsOffer = options.discover === false && options.token !== undefined;
     this.#ways = {
       ...connection,
       isInProcess: this.isInProcess,
@@ -137,8 +129,6 @@ export class Connections<C> {
         options.discover === false
           ? null
           : new Discovery(connection, earlier === undefined ? null : earlier.#ways.discovery),
-      timedKeys:
-        earlier !== undefined ? earlier.#ways.timedKeys : needsOffer ? new TimedKeyOffer() : null,
       timeoutMs: this.timeoutMs,
       longReadTimeoutMs: Math.max(
         this.timeoutMs,

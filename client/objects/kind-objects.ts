@@ -14,7 +14,12 @@ import { indexDefinition } from "../indexes/index-parameters.ts";
 import { indexedAt, indexedJsonIn, type FieldCheck } from "../indexes/stored-fields.ts";
 import { checkListLimit, type Listing } from "../keys/listing.ts";
 import { checkOptions } from "../requests/option-checks.ts";
-import { optionsAtCall, type CallOptions, type ListOptions } from "../requests/options.ts";
+import {
+  onlySignal,
+  optionsAtCall,
+  type CallOptions,
+  type ListOptions,
+} from "../requests/options.ts";
 import type { Entry } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
 import { compareAsNodes } from "../wire/key-order.ts";
@@ -96,7 +101,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
   async *#list(options: ObjectListOptions): AsyncGenerator<ListedObject<S>, void> {
     let { limit: left = Infinity } = options;
     checkListLimit(left);
-    const get = (key: string) => this.#kv.get(key, signalOf(options));
+    const get = (key: string) => this.#kv.get(key, onlySignal(options));
     for await (const entry of this.#entries(options, () => left)) {
       const found = stateIn(this.#reader, { key: entry.key, json: entry.text() }, get);
       const state = found instanceof Promise ? await found : found;
@@ -114,7 +119,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     while (left() > 0) {
       // The nodes skip each group, so rows, results and alarms cost nothing. An object with rows has a key and a group.
       const asked = { prefix, start, delimiter: "/", limit: Math.min(2 * left() + 2, pageKeysMax) };
-      const page = this.#kv.list({ ...asked, ...signalOf(options) });
+      const page = this.#kv.list({ ...asked, ...onlySignal(options) });
       let count = 0;
       for await (const entry of page) {
         count++;
@@ -139,7 +144,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
       throw badArgument(detail, "kind", { outcome: "not_applied" });
     }
     const after = given.after ?? undefined;
-    const migration = { kv: this.#kv, reader: this.#reader, call: signalOf(given) };
+    const migration = { kv: this.#kv, reader: this.#reader, call: onlySignal(given) };
     return migrateAll(migration, this.#entries(given), after);
   }
 
@@ -194,7 +199,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     const base = `${key}/`;
     const bounds = rowBounds(base, options);
     if (bounds === null || limit === 0) return;
-    if ((await this.#kv.get(key, signalOf(options)))?.text() === tombstone) return;
+    if ((await this.#kv.get(key, onlySignal(options)))?.text() === tombstone) return;
     const { after, ...range } = bounds;
     let left = limit;
     // The range may begin with the key `after` itself.
@@ -202,7 +207,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
       ...range,
       reverse,
       limit: limit + 1,
-      ...signalOf(options),
+      ...onlySignal(options),
     })) {
       if (entry.key === after) continue;
       yield [entry.key.slice(base.length), entry.json() as T];
@@ -217,13 +222,13 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
   async delete(id: string, options: CallOptions = {}): Promise<void> {
     checkOptions("objects.delete", options);
     this.#checkId(id);
-    await deleteObject(this.#kv, { kind: this.#name, id, nowMs: Date.now() }, signalOf(options));
+    await deleteObject(this.#kv, { kind: this.#name, id, nowMs: Date.now() }, onlySignal(options));
   }
 
   /** Yields the alarms, the messages and the expiry of an object that have not run yet, including the failed ones. */
   pending(id: string, options: CallOptions = {}): ItemListing<PendingCall> {
     checkOptions("objects.pending", options);
-    return itemListing(this.#pending(id, signalOf(options)));
+    return itemListing(this.#pending(id, onlySignal(options)));
   }
 
   async *#pending(id: string, options: CallOptions): AsyncGenerator<PendingCall, void> {
@@ -237,7 +242,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
   /** Yields the calls of all objects that have failed for good, in the order of their failures. */
   failed(options: CallOptions = {}): ItemListing<PendingCall> {
     checkOptions("objects.failed", options);
-    return itemListing(this.#failed(signalOf(options)));
+    return itemListing(this.#failed(onlySignal(options)));
   }
 
   async *#failed(options: CallOptions): AsyncGenerator<PendingCall, void> {
@@ -263,14 +268,14 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     checkOptions("objects.retry", options);
     this.#checkCall(call);
     const plan = retryingCall(call, Date.now());
-    return (await commitPlan(this.#kv, plan, signalOf(options))) !== null;
+    return (await commitPlan(this.#kv, plan, onlySignal(options))) !== null;
   }
 
   /** Removes a call, so that it never runs. Resolves to false if the call has changed since it was read, or has reached its receiver. */
   async discard(call: PendingCall, options: CallOptions = {}): Promise<boolean> {
     checkOptions("objects.discard", options);
     this.#checkCall(call);
-    return discardCall(this.#kv, call, signalOf(options));
+    return discardCall(this.#kv, call, onlySignal(options));
   }
 
   #checkCall(call: PendingCall | undefined): void {
@@ -285,5 +290,3 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     if (problem !== null) throw badArgument(problem, "id", { outcome: "not_applied" });
   }
 }
-
-const signalOf = ({ signal }: CallOptions): CallOptions => (signal === undefined ? {} : { signal });

@@ -78,7 +78,7 @@ export class Discovery {
     const candidates = endpoints.candidates();
     this.#askAll(candidates.slice(0, 1));
     if (token.current === null) return;
-    // A learned address is asked without the token, so its response names no members and no features.
+    // A learned address is asked without the token, so its response names no members.
     this.#askAll(candidates.filter((url) => endpoints.isNamed(url)).slice(0, 1));
   }
 

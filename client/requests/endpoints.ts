@@ -57,7 +57,6 @@ export class Endpoints {
   readonly #options: EndpointsOptions;
   /** Null until the first status of a node. */
   #clusterId: string | null = null;
-  #hasTimedKeys = false;
   /** The newest member list of the cluster, and the member addresses by node id. */
   #view: ClusterView | null = null;
   #members = new Map<number, string>();
@@ -183,11 +182,6 @@ export class Endpoints {
     return this.#clusterId;
   }
 
-  /** Whether the cluster has the feature `timed-keys`. The last status decides, because older data may have been put back. */
-  get hasTimedKeys(): boolean {
-    return this.#hasTimedKeys;
-  }
-
   /** The value of the header `X-KV-Cluster` for this address. Null unless the address has sent the status of a node. */
   clusterFor(url: string): string | null {
     return this.#proofs.get(url)?.node ? this.#clusterId : null;
@@ -240,7 +234,6 @@ export class Endpoints {
     if (node.clusterId !== this.#clusterId) this.#follow();
     if (node.clusterId !== this.#clusterId) return this.#tell(url);
     this.#homes.add(url);
-    this.#hasTimedKeys = node.hasTimedKeys ?? this.#hasTimedKeys;
     // The user may have given the plain port of a node, which serves only its own machine.
     if (node.usesHttps) this.#scheme = "https";
     const { view } = node;
@@ -312,7 +305,6 @@ export class Endpoints {
       const isElsewhere = node !== null && node.clusterId !== this.#clusterId;
       if (!isElsewhere || untilMs <= this.#options.nowMs()) continue;
       this.#clusterId = node.clusterId;
-      this.#hasTimedKeys = node.hasTimedKeys ?? false;
       this.#view = null;
       this.#members = new Map();
       this.#homes = new Set([url]);

@@ -3,9 +3,6 @@
  * short life by its prefix. Most calls end within seconds, so their keys state it, and cost the nodes little.
  */
 
-import type { Call, Reply } from "./call.ts";
-import { headerOf } from "./reply.ts";
-
 /** The nodes keep a key with this prefix for 10 minutes. */
 const shortLifePrefix = "kv-10m-";
 /** A call gets a key with a short life if its time limit is at most this. */
@@ -15,10 +12,7 @@ const shortSendingMsMax = 6 * 60_000;
 /** The maximum time for which a key of a day is sent. */
 export const daySendingMsMax: number = 23 * 60 * 60_000;
 
-/**
- * The nodes keep a key with this end in time order under a token too (`server/api/access/key-scope.ts`). It needs the
- * feature `timed-keys`, which a hold may exclude.
- */
+/** The nodes keep a key with this end in time order under a token too (`server/api/access/key-scope.ts`). */
 const timedSuffix = "~kvt";
 
 const keyBytes = 12;
@@ -30,9 +24,9 @@ const hexTexts = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padS
 /**
  * A key for a call that is repeated for at most `callMs`: the time in seconds, and 96 random bits. With the time in
  * front, new keys are neighbours in the index of a node, so that it writes few pages for them. `crypto.randomUUID` is
- * missing on pages that were loaded over plain HTTP. `isTimed`: the cluster has the feature `timed-keys`.
+ * missing on pages that were loaded over plain HTTP.
  */
-export function newIdempotencyKey(callMs: number, isTimed = false): string {
+export function newIdempotencyKey(callMs: number): string {
   if (randomAt === randomBytes.length) {
     crypto.getRandomValues(randomBytes);
     randomAt = 0;
@@ -41,54 +35,11 @@ export function newIdempotencyKey(callMs: number, isTimed = false): string {
   for (const end = randomAt + keyBytes; randomAt < end; randomAt++) {
     key += hexTexts[randomBytes[randomAt] ?? 0];
   }
-  if (isTimed) key += timedSuffix;
-  return callMs <= shortCallMsMax ? shortLifePrefix + key : key;
+  return (callMs <= shortCallMsMax ? shortLifePrefix : "") + key + timedSuffix;
 }
 
 /** The time for which a request with this key may be sent again. Later the nodes might execute it a second time. */
 export function sendingMsOf(key: string | undefined): number {
   if (key === undefined) return Infinity;
   return key.startsWith(shortLifePrefix) ? shortSendingMsMax : daySendingMsMax;
-}
-
-/** The time for which an offer counts. Discovery reads the features equally often. */
-const offerMs = 30_000;
-
-const hasTimedKey = ({ headers }: Call): boolean =>
-  headers?.["Idempotency-Key"]?.endsWith(timedSuffix) === true;
-
-/**
- * Tells a client without discovery whether it may make timed keys. A node offers them with the id of its cluster, in its response to
- * each write with a token and a key. The address may lead to a held cluster later, so a request with a timed key names the
- * cluster of the last offer, and every other cluster rejects it.
- */
-export class TimedKeyOffer {
-  #untilMs = 0;
-  #clusterId: string | null = null;
-
-  get isValid(): boolean {
-    return this.#untilMs > 0 && performance.now() < this.#untilMs;
-  }
-
-  learn({ headers }: Call, reply: Pick<Reply, "headers">): void {
-    if (headers?.["Idempotency-Key"] === undefined) return;
-    const clusterId = headerOf(reply, "x-kv-timed-keys");
-    this.#clusterId = clusterId ?? this.#clusterId;
-    this.#untilMs = clusterId === null ? 0 : performance.now() + offerMs;
-  }
-
-  end(): void {
-    this.#untilMs = 0;
-  }
-
-  /** The only cluster that may execute the call. Null if any cluster may. */
-  clusterFor(call: Call): string | null {
-    return hasTimedKey(call) ? this.#clusterId : null;
-  }
-}
-
-/** Replaces the timed key of a call by a key that any cluster may get. No node may have executed the call. */
-export function withPlainKey(call: Call): Call {
-  const key = call.headers?.["Idempotency-Key"]?.slice(0, -timedSuffix.length) ?? "";
-  return { ...call, headers: { ...call.headers, "Idempotency-Key": key } };
 }

@@ -2,14 +2,7 @@
 
 import type { Call } from "./call.ts";
 import { CallEffect } from "../values/call-effect.ts";
-import {
-  errorWith,
-  isOfOtherCluster,
-  isPassing,
-  isWrongArgument,
-  KvError,
-  type Outcome,
-} from "../values/error.ts";
+import { errorWith, isPassing, isWrongArgument, KvError, type Outcome } from "../values/error.ts";
 import { isFrameworkSignal } from "../values/framework-signal.ts";
 import { hidesReason, type Silence } from "../sockets/silence.ts";
 import type { Limit } from "./limit.ts";
@@ -129,11 +122,6 @@ export class Misses {
   /** Whether a node may have executed the call. */
   get perhapsDone(): boolean {
     return this.#effect.isPossible;
-  }
-
-  /** Whether no node has executed the call, and a node of another cluster has responded last. */
-  get hasMissedCluster(): boolean {
-    return !this.perhapsDone && isOfOtherCluster(this.#answered);
   }
 
   /** Whether every node that was asked lacks the method of the call. */

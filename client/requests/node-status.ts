@@ -6,8 +6,6 @@ export interface NodeStatus {
   readonly clusterId: string | null;
   /** The addresses of the members are for HTTPS, also if the node has answered on its plain port. */
   readonly usesHttps: boolean;
-  /** Whether the feature `timed-keys` is in force. Undefined if the node does not name its features. */
-  readonly hasTimedKeys?: boolean | undefined;
   /** Null if the node knows no leader. */
   readonly view: ClusterView | null;
 }
@@ -22,11 +20,10 @@ export interface ClusterView {
 
 /** Null if `json` is not the status of a node. */
 export function statusIn(json: Readonly<Record<string, unknown>>): NodeStatus | null {
-  const { nodeId, clusterId, https, features } = json;
+  const { nodeId, clusterId, https } = json;
   if (typeof nodeId !== "number") return null;
   if (typeof clusterId !== "string" && clusterId !== null) return null;
-  const hasTimedKeys = Array.isArray(features) ? features.includes("timed-keys") : undefined;
-  return { nodeId, clusterId, usesHttps: https === true, hasTimedKeys, view: viewIn(json) };
+  return { nodeId, clusterId, usesHttps: https === true, view: viewIn(json) };
 }
 
 function viewIn(json: Readonly<Record<string, unknown>>): ClusterView | null {

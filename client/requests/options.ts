@@ -65,8 +65,11 @@ export interface ConnectOptions {
 }
 
 export interface CallOptions {
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
+
+/** Leaves out the other options of a call, which its inner requests would reject. */
+export const onlySignal = ({ signal }: CallOptions): CallOptions => ({ signal });
 
 export interface WriteCallOptions extends CallOptions {
   /** Writes with the same key are executed once and get the same answer. 1 to 255 printable ASCII characters. */
@@ -181,7 +184,7 @@ export const sharesRevision: unique symbol = Symbol.for("kv.sharesRevision");
 export const anyRevision: CallOptions = Object.freeze({ [sharesRevision]: true }) as CallOptions;
 
 export const withoutIdempotencyKey = (signal: AbortSignal | undefined): RequestOptions => ({
-  ...(signal === undefined ? {} : { signal }),
+  signal,
   idempotencyKey: false,
 });
 

@@ -27,10 +27,6 @@ export interface RequestPort {
   readonly request: (request: RawRequest, options: RequestOptions) => Promise<Reply>;
   /** Sends a read, and tells each node how long it may wait until its state is recent enough. */
   readonly read: (request: ReadRequest, options: RecencyOptions) => Promise<Reply>;
-  /** Makes an idempotency key for a call that is repeated for at most `callMs`. */
-  readonly newKey: (callMs: number) => string;
-  /** Makes an idempotency key that several calls may carry, for at most `callMs`. */
-  readonly newLastingKey: (callMs: number) => string;
   /** The last known layout. Null unless the requests go to several shards. */
   readonly layout: () => ShardLayout | null;
   /** One port for each shard of that layout. */

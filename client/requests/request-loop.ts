@@ -45,7 +45,7 @@ import { CallEffect } from "../values/call-effect.ts";
 import type { EarlierTries } from "./route.ts";
 import { KvError, keyspaceHeader, type ErrorAnswer } from "../values/error.ts";
 import { FetchExchange, type Exchange, type Ways } from "./exchange.ts";
-import { sendingMsOf, withPlainKey } from "./idempotency-key.ts";
+import { sendingMsOf } from "./idempotency-key.ts";
 import { HistoryGaps, withMoreHistory } from "./history-gaps.ts";
 import { LeaderSearch } from "./leader-search.ts";
 import { Limit } from "./limit.ts";
@@ -100,8 +100,6 @@ interface AcrossTokens {
   /** No try begins after this time, because the nodes may have forgotten the idempotency key. */
   readonly lastWallMs: number;
   readonly effect: CallEffect;
-  /** Gives the call a plain idempotency key from now on. */
-  readonly dropTimedKey: () => Call;
 }
 
 /** The state of one call while it runs. */
@@ -150,11 +148,10 @@ export class RequestLoop {
     // Set at the first try, because the function that returns the token may take any time.
     let lastWallMs: number | undefined;
     const effect = new CallEffect();
-    const dropTimedKey = (): Call => (call = withPlainKey(call));
     const ask = (): Promise<Reply> => {
       lastWallMs ??=
         Date.now() + (call.sendingMs ?? sendingMsOf(call.headers?.["Idempotency-Key"]));
-      return this.#ask(call, effort, { lastWallMs, effect, dropTimedKey });
+      return this.#ask(call, effort, { lastWallMs, effect });
     };
     const mayRepeat = (): boolean => Date.now() < (lastWallMs ?? Infinity);
     return this.#withToken(ask, mayRepeat, call.write ? effect : null);
@@ -182,11 +179,7 @@ export class RequestLoop {
     }
   }
 
-  async #ask(
-    call: Call,
-    effort: Effort,
-    { lastWallMs, effect, dropTimedKey }: AcrossTokens,
-  ): Promise<Reply> {
+  async #ask(call: Call, effort: Effort, { lastWallMs, effect }: AcrossTokens): Promise<Reply> {
     const { timeoutMs, eachNodeOnce } = effort;
     const closing = call.isUncut === true ? undefined : this.#options.signal;
     const limit = new Limit(limitMsOf(call, timeoutMs), call.signal, closing);
@@ -201,10 +194,6 @@ export class RequestLoop {
         const reply = await this.#askEach(call, progress);
         if (reply !== null) return reply;
         if (gaps.isFinal) break;
-        if (misses.hasMissedCluster && this.#clusterOfKey(call) !== null) {
-          call = dropTimedKey();
-          continue;
-        }
         // Rejected arguments are most likely wrong, so the client does not wait for a node that is down.
         const mayFindNewerCode = misses.awaitsRunningNode && round + 1 < argumentRoundsMax;
         if (misses.wrongArgument !== null && !mayFindNewerCode) break;
@@ -539,12 +528,8 @@ export class RequestLoop {
     pin?.expect(proved);
     const keyspaceId = pin?.keyspaceId ?? idOfWrite;
     const own = keyspaceId === null ? headers : { ...headers, [keyspaceHeader]: keyspaceId };
-    const cluster = pin?.id ?? proved ?? this.#clusterOfKey(call);
+    const cluster = pin?.id ?? proved;
     return requestHeaders(own, { token: token.current, cluster });
-  }
-
-  #clusterOfKey(call: Call): string | null {
-    return this.#options.timedKeys?.clusterFor(call) ?? null;
   }
 }
 

@@ -2,11 +2,12 @@
 
 import { KvError } from "../values/error.ts";
 import type { RawRequest, Reply } from "./call.ts";
+import { newIdempotencyKey } from "./idempotency-key.ts";
 import { withoutIdempotencyKey, type RecencyOptions, type RequestOptions } from "./options.ts";
-import type { RequestChannel, ReadRequest, RequestPort } from "./port.ts";
+import type { RequestChannel, ReadRequest } from "./port.ts";
 import { checkRequest, headerText, timingOf } from "./request-parts.ts";
 
-interface SenderOptions extends Pick<RequestPort, "newKey"> {
+interface SenderOptions {
   readonly timeoutMs: number;
   readonly idempotencyKeys: boolean;
 }
@@ -15,17 +16,15 @@ export class RequestSender {
   readonly #turns: RequestChannel["turns"];
   readonly #timeoutMs: number;
   readonly #idempotencyKeys: boolean;
-  readonly #newKey: RequestPort["newKey"];
 
   constructor({ turns }: RequestChannel, options: SenderOptions) {
     this.#turns = turns;
     this.#timeoutMs = options.timeoutMs;
     this.#idempotencyKeys = options.idempotencyKeys;
-    this.#newKey = options.newKey;
   }
 
   newKey({ waitMs = 0 }: Pick<RawRequest, "waitMs">): string {
-    return this.#newKey(this.#timeoutMs + waitMs);
+    return newIdempotencyKey(this.#timeoutMs + waitMs);
   }
 
   async request(request: RawRequest, options: RequestOptions): Promise<Reply> {
@@ -57,7 +56,6 @@ export class RequestSender {
     { signal, ...recency }: RecencyOptions,
   ): Promise<Reply> {
     const timing = timingOf(call.path, recency, isWaiting);
-    const options = signal === undefined ? {} : { signal };
-    return this.request({ ...call, method: "GET", timing }, options);
+    return this.request({ ...call, method: "GET", timing }, { signal });
   }
 }

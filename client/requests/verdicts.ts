@@ -4,7 +4,6 @@ import type { Call, Reply } from "./call.ts";
 import type { Discovery } from "./discovery.ts";
 import type { NodeChoice } from "./endpoints.ts";
 import type { RequestRoute } from "./route.ts";
-import type { TimedKeyOffer } from "./idempotency-key.ts";
 import type { Limit } from "./limit.ts";
 import type { Miss } from "./misses.ts";
 import type { NodeProbes } from "./node-probes.ts";
@@ -30,8 +29,6 @@ export interface VerdictsOptions {
   readonly keyspace: RequestRoute | null;
   /** Null if the client uses the given endpoints only. */
   readonly discovery: Discovery | null;
-  /** Null if the client has discovery, or has no token. */
-  readonly timedKeys: TimedKeyOffer | null;
 }
 
 export class Verdicts {
@@ -52,7 +49,6 @@ export class Verdicts {
     const { status } = ended;
     const isOk = status >= 200 && status < 300;
     if (isOk || (call.also?.includes(status) === true && this.#isResult(ended))) {
-      this.#options.timedKeys?.learn(call, ended);
       this.answered(url, call, ended);
       return ended;
     }
@@ -104,7 +100,6 @@ export class Verdicts {
     if (passing) {
       if (error.code !== "overloaded") endpoints.failed(url, isOfOtherCluster(error));
       discovery?.hurry();
-      this.#options.timedKeys?.learn(call, answer);
     } else endpoints.answered(url);
     return { url, error, silence: null, perhapsDone, passing, keyspaceId };
   }
@@ -127,7 +122,6 @@ export class Verdicts {
   lost(url: string): void {
     this.#options.endpoints.failed(url, true);
     this.#options.discovery?.hurry();
-    this.#options.timedKeys?.end();
     this.#probes?.suspect(url);
   }
 }

@@ -17,7 +17,7 @@ import { badArgument, errorWith, KvError } from "../values/error.ts";
 import { shardOfKey } from "../wire/shard-key.ts";
 import { afterQuietly, elapsedMs, thisMoment, type Moment } from "../values/time.ts";
 import { CallEffect } from "../values/call-effect.ts";
-import { daySendingMsMax } from "../requests/idempotency-key.ts";
+import { daySendingMsMax, newIdempotencyKey } from "../requests/idempotency-key.ts";
 import { jsonHeaders } from "../requests/request-parts.ts";
 import type { RequestPort } from "../requests/port.ts";
 
@@ -204,7 +204,7 @@ export class Summing {
     }
     return byShard.flatMap((own, shard) => {
       const body = JSON.stringify({ values: own });
-      return { shard, body, idempotencyKey: this.#port.newLastingKey(daySendingMsMax), made };
+      return { shard, body, idempotencyKey: newIdempotencyKey(daySendingMsMax), made };
     });
   }
 

@@ -38,7 +38,7 @@ test("a write is sent again under the idempotency key that it had", async () => 
   const keys = lost.asked.map(({ headers }) => headers.get("idempotency-key"));
   assert.is(keys.length, 2);
   assert.is(keys[0], keys[1]);
-  assert.match(keys[0] ?? "", /^kv-10m-[0-9a-f]{32}$/);
+  assert.match(keys[0] ?? "", /^kv-10m-[0-9a-f]{32}~kvt$/);
   await lost.kv.put("k", "v");
   assert.is.not(lost.asked[2]?.headers.get("idempotency-key"), keys[0]);
   const own = fakeClient((_, turn) => (turn === 1 ? broken() : written(7)), {
@@ -54,7 +54,7 @@ test("a write is sent again under the idempotency key that it had", async () => 
 test("a call that may be repeated for long gets a key that the nodes keep for a day", async () => {
   const { kv, asked } = fakeClient(() => written(7), { timeout: "6m" });
   await kv.put("k", "v");
-  assert.match(asked[0]?.headers.get("idempotency-key") ?? "", /^[0-9a-f]{32}$/);
+  assert.match(asked[0]?.headers.get("idempotency-key") ?? "", /^[0-9a-f]{32}~kvt$/);
 });
 
 test("a write is not sent again after a suspension that its key may not have outlived", async () => {

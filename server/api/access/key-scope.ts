@@ -10,8 +10,7 @@
  * The stored key is a timed key again, so the keys of the steps of a request stay in time order too.
  *
  * A retry must get the same stored key on every node, also on one that lags. So the stored key depends only on the name and
- * the key, and never on a feature. Versions before 1.2.0 hash every key as a whole. So the client makes timed keys only after
- * it has seen the feature `timed-keys` in force, and a call keeps its key for all retries.
+ * the key, and never on a feature.
  */
 
 import { createHash } from "node:crypto";
@@ -22,12 +21,12 @@ import type { KnownToken } from "./token-table.ts";
 
 type Keyed = Pick<WriteOptions, "idempotencyKey">;
 
-/** The groups are the parts before and after the hash. This form is equal in all versions that know `timed-keys`. */
+/** The groups are the parts before and after the hash. */
 const timedKey = /^((?:kv-10m-)?[0-9a-f]{8})[\w-]{24}(~kvt)$/;
 /** 144 bits. */
 const timedHashLength = 24;
 
-/** Tells a client that does not read the status that the feature `timed-keys` is in force, and in which cluster. */
+/** Names the cluster. A client of 1.4.0 without discovery makes timed keys only after it has seen this header. */
 export const timedKeysHeader = "X-KV-Timed-Keys";
 
 function storedKey(name: string, key: string): string {

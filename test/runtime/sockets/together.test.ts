@@ -71,7 +71,10 @@ test("writes of one turn are one request, and reads another one, each with its o
     );
     assert.is(found[0]?.createRevision, 2);
     assert.equal(server.lines, ["PUT /v1/kv/old", "POST /v1/batch", "POST /v1/batch/read"]);
-    assert.match(server.requests[1]?.headers.get("idempotency-key") ?? "", /^kv-10m-[0-9a-f]{32}$/);
+    assert.match(
+      server.requests[1]?.headers.get("idempotency-key") ?? "",
+      /^kv-10m-[0-9a-f]{32}~kvt$/,
+    );
     assert.not.ok(server.requests[2]?.headers.has("idempotency-key"));
   }));
 

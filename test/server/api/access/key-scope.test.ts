@@ -12,15 +12,15 @@ const hashOf = (name: string, key: string): string =>
   createHash("sha256").update(`${name}\n${key}`).digest("base64url");
 
 test("a key that is not exactly a timed key is hashed as a whole, as in released versions", () => {
-  const timed = newIdempotencyKey(0, true);
+  const timed = newIdempotencyKey(0);
   const similar = [`a${timed}`, `${timed}a`, timed.replace("~", "0~"), "order~kvt"];
-  for (const key of ["a", newIdempotencyKey(0), newIdempotencyKey(Infinity), ...similar])
+  for (const key of ["a", timed.slice(0, -4), newIdempotencyKey(Infinity).slice(0, -4), ...similar])
     assert.is(stored("shop", key), hashOf("shop", key));
 });
 
 test("a timed key keeps its time and its life, also in the key of a step", () => {
   for (const isShortLived of [true, false]) {
-    const key = newIdempotencyKey(isShortLived ? 0 : Infinity, true);
+    const key = newIdempotencyKey(isShortLived ? 0 : Infinity);
     const start = key.slice(0, isShortLived ? 15 : 8);
     const step = scopedTo("round 1", { idempotencyKey: key });
     assert.equal(scopedTo("shop", step), {
@@ -31,7 +31,7 @@ test("a timed key keeps its time and its life, also in the key of a step", () =>
 });
 
 test("a token cannot reach the timed key of another name, even by sending its stored form", () => {
-  const key = newIdempotencyKey(0, true);
+  const key = newIdempotencyKey(0);
   const ofShop = stored("shop", key);
   assert.is(new Set([key, ofShop, stored("mail", key), stored("mail", ofShop)]).size, 4);
 });
