@@ -178,7 +178,7 @@ scenario("an increment with an unknown outcome names the key for its retry", asy
   const { port } = proxy.address() as AddressInfo;
   const { code, err } = await run(`$kv incr old --endpoints 127.0.0.1:${port}`);
   assert.is(code, 3);
-  const [flag] = /--idempotency-key \w+/.exec(err) ?? [err];
+  const [flag] = /--idempotency-key [\w~]+/.exec(err) ?? [err];
   assert.is((await run(`$kv incr old ${flag} && $kv get old`)).out, "2\n2");
 });
 
