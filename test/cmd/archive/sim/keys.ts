@@ -4,6 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { ageKeyOf, newIdentity } from "../../../../cmd/archive/key/age-key.ts";
 import type { ArchiveKey } from "../../../../cmd/archive/key/archive-key.ts";
 import { must } from "../../../../server/base/assert.ts";
+import { bytesOf } from "../forgeries.ts";
 
 export const newKey = async (): Promise<ArchiveKey> =>
   must(await ageKeyOf(await newIdentity()), "a new key is valid");
@@ -28,7 +29,7 @@ export class SimKeys {
     while (this.#pending > 0);
   }
 
-  /** An archiver decrypts only bytes that it has read, so no call waits for simulated time. */
+  /** No simulated time passes during a queued call, so such a call must not wait for the store. */
   #inOrder(key: ArchiveKey): ArchiveKey {
     const queued = <T>(work: () => Promise<T>): Promise<T> => {
       this.#pending++;
@@ -43,7 +44,10 @@ export class SimKeys {
     return {
       fingerprint: key.fingerprint,
       encrypt: (content) => queued(() => key.encrypt(content)),
-      decrypt: (parts) => queued(() => key.decrypt(parts)),
+      async decrypt(parts) {
+        const bytes = await bytesOf(parts);
+        return queued(() => key.decrypt([bytes]));
+      },
     };
   }
 }
