@@ -3,6 +3,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
+import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
@@ -150,7 +151,10 @@ scenario(
     const last = `printf %s '${out.split("\n").at(-2)}' | $kv import --partial --replace`;
     assert.match((await run(last)).err, /may not be of one instant.*--accept-loss; nothing was/);
     assert.is((await run(`${last} --accept-loss`)).code, 0);
-    assert.is((await run("$kv export bank/ | $kv import --prefix quiet/")).code, 0);
+    // In one pipe, the import would write while the export reads.
+    const file = join(scope.temporaryDirectory(), "quiet.ndjson");
+    const quiet = await run(`$kv export bank/ > ${file} && $kv import ${file} --prefix quiet/`);
+    assert.is(quiet.code, 0, quiet.err);
   },
 );
 
