@@ -19,7 +19,7 @@ export async function firstLiveRow(
   options: RecencyOptions,
 ): Promise<JsonEntry | undefined> {
   let row = await firstRowOf(query(options));
-  // A local `get` shows overdue keys too.
+  // A local `get` deletes nothing, and hides the same keys as the query.
   if (row?.ttlMs === undefined || options.level === "local") return row;
   const limit = new Limit(port.timeoutMs, options.signal);
   const limited = { ...options, signal: limit.signal };

@@ -5,6 +5,7 @@ import { resultBytesMax } from "./commands/transaction.ts";
 import type { Index } from "../raft/entry.ts";
 import { noFeatures } from "./keys/known-features.ts";
 import { count, list } from "./keys/listing.ts";
+import { rowsShownBy } from "./rows/past-dates.ts";
 import { Overlay, type ReadTimer, type Rows } from "./rows/rows.ts";
 import { transact } from "./keys/transact.ts";
 import { seriesNamesIn } from "./series/series-names.ts";
@@ -19,8 +20,10 @@ export function answerQuery(
   timer?: ReadTimer,
 ): QueryResult {
   const state = readsIndex(query) ? new IndexView(stored) : stored;
+  const shown = rowsShownBy(query, state);
+  const reader = timer?.timed(shown) ?? shown;
   // An empty overlay has the other parts of `Rows`, which a transaction needs.
-  const rows = timer === undefined ? state : Object.assign(new Overlay(state), timer.timed(state));
+  const rows = reader === state ? state : Object.assign(new Overlay(state), reader);
   switch (query.type) {
     case "get":
       return { type: "get", row: rows.get(query.key) };

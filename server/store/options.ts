@@ -47,6 +47,8 @@ export type ReadLevel = "linearizable" | "lease" | "local";
 
 export interface ReadOptions extends Abortable {
   readonly level?: ReadLevel;
+  /** Set for a local list or count that continues a read of another level. Default: it hides keys past their date. */
+  readonly showsPastDates?: boolean;
   /** The read waits until the data includes this revision. */
   readonly minRevision?: number;
   /** For local reads: the maximum time since the node last knew that its data was current. */

@@ -191,7 +191,8 @@ export class ReplicaIndexes implements IndexPort {
       return known.ok ? unready(query, progressText(known.status)) : known;
     }
     const entries = { prefix: entriesPrefix(id), ...entryRange(id, query) };
-    const answer = await read(id, { ...entries, ...notBefore(before) });
+    const showsPastDates = options.level !== "local";
+    const answer = await read(id, { ...entries, ...notBefore(before), showsPastDates });
     if (!answer.ok) return answer;
     const after = await this.#find(query, notBefore(answer));
     if (!after.ok) return after;

@@ -3,7 +3,7 @@
  * present. So this decides when to propose `expire`, and never whether a row exists.
  */
 
-import { isDate, isOverdue, msSince, type Moment } from "../../state/commands/dates.ts";
+import { isOverdue, msSince, type Moment } from "../../state/commands/dates.ts";
 import { areDatesHeld } from "../../state/keys/expire.ts";
 import { isActive } from "../../state/keys/known-features.ts";
 import type { ReplicaParts } from "./replica-options.ts";
@@ -80,12 +80,13 @@ export class DeadlineClock {
     return dateMs !== null && isOverdue(dateMs, this.now);
   }
 
-  /** Whether `expiresMs` is a date that has passed, by the best estimate of the time of day. Throws if the state is damaged. */
-  isPastDate(expiresMs: number | undefined, ownWallMs: number): boolean {
-    if (expiresMs === undefined || !isDate(expiresMs)) return false;
+  /** The best estimate of the time of day, if a date has passed by it and is not held. Throws if the state is damaged. */
+  overdueWallMs(ownWallMs: number): number | undefined {
     this.update();
-    const now = { ...this.now, wallMs: this.#options.conditions.agreedWallMs(ownWallMs) };
-    return !this.#earliest.isHeld && isOverdue(expiresMs, now);
+    const { dateMs } = this.#earliest;
+    if (dateMs === null) return undefined;
+    const wallMs = this.#options.conditions.agreedWallMs(ownWallMs);
+    return isOverdue(dateMs, { timeMs: 0, wallMs }) ? wallMs : undefined;
   }
 
   get dates(): ExpiryState["dates"] {

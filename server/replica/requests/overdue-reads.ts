@@ -7,7 +7,7 @@
 import type { Clock } from "../../ports.ts";
 import { encodeCommand } from "../../state/commands/command-codec.ts";
 import type { QueryResult } from "../../state/commands/command.ts";
-import { isDate, isOverdue } from "../../state/commands/dates.ts";
+import { dateOf, isDate, isOverdue } from "../../state/commands/dates.ts";
 import type { Deadline } from "../../state/rows/deadlines.ts";
 import { deadlineOf, expireCommandsOf, namedKeysIn } from "../../state/keys/expire.ts";
 import type { Need } from "../../state/keys/prefetch.ts";
@@ -24,14 +24,14 @@ const noRoom = staleFailure(
   "the date of the key has passed, but a full disk prevents its deletion; free space (see kv health), and try again",
 );
 
-/** A local read cannot write, and a standby without its source gets no deletion. So a local get hides a key past its date. */
+/** A local get hides a key past its date, as lists do (`past-dates.ts`). */
 export function withoutPastDates(
   result: QueryResult,
   deadlines: DeadlineClock,
   clock: Clock,
 ): QueryResult {
-  const isPast =
-    result.type === "get" && deadlines.isPastDate(result.row?.expiresMs, clock.wallMs());
+  const dateMs = result.type === "get" ? dateOf(result.row?.expiresMs) : undefined;
+  const isPast = dateMs !== undefined && dateMs < (deadlines.overdueWallMs(clock.wallMs()) ?? 0);
   return isPast ? { type: "get", row: null } : result;
 }
 

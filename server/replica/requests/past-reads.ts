@@ -8,6 +8,7 @@ import { HistoryUnreadable } from "../../state/history/port.ts";
 import type { KeyVersion } from "../../state/keys/changes.ts";
 import { count, list } from "../../state/keys/listing.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
+import { rowsShownBy } from "../../state/rows/past-dates.ts";
 import type { ReadTimer } from "../../state/rows/rows.ts";
 import { staleFailure, type Failure, type Result } from "../../store/failure.ts";
 import type { KeyHistoryAnswer } from "../../store/store.ts";
@@ -52,7 +53,9 @@ export function lookUpAt(
 ): Result<{ readonly answer: QueryResult }> {
   return readAt(node, revision, (sources) => {
     const past = new PastRows(sources, index(revision));
-    const rows = node.timer?.timed(past) ?? past;
+    // The later pages of a list name the revision of its first page. An earlier state keeps the keys that it had.
+    const shown = revision === node.machine.applied.appliedIndex ? rowsShownBy(query, past) : past;
+    const rows = node.timer?.timed(shown) ?? shown;
     if (query.type === "get") return { answer: { type: "get", row: rows.get(query.key) } };
     if (query.type === "list") return { answer: list(rows, query) };
     assert(query.type === "count", "only keys are read at a revision");

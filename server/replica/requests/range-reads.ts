@@ -52,6 +52,8 @@ export interface RangeReadsOptions {
   >;
   readonly clock: Pick<Clock, "after" | "soon" | "monotonicMs">;
   readonly read: (query: Query, options: ReadOptions, wait?: RoomWait) => Promise<QueryAnswer>;
+  /** The time of day, if a key is past its date. */
+  readonly overdueWallMs?: () => number | undefined;
   /** Calls `read` as soon as the response has room, and the newest rows of `query` are fetched. */
   readonly readPast: <T>(
     read: PastRead<T>,
@@ -106,9 +108,19 @@ export class RangeReads {
     return this.#inSlot(
       options,
       (local) =>
-        this.#list(query, { ...local, ...(signal && { signal }), ...(earlyEnd && { earlyEnd }) }),
+        this.#list(
+          { ...query, ...this.#hiding(options) },
+          { ...local, ...(signal && { signal }), ...(earlyEnd && { earlyEnd }) },
+        ),
       firstQueryOf(query.range, options),
     );
+  }
+
+  /** Each step is a local read, so the level of the caller decides. */
+  #hiding({ level, showsPastDates }: ReadOptions): Pick<ListQuery, "wallMs"> {
+    const isHidden = level === "local" && showsPastDates !== true;
+    const wallMs = isHidden ? this.#options.overdueWallMs?.() : undefined;
+    return wallMs === undefined ? {} : { wallMs };
   }
 
   #invalidLimit(limit: number): Failure | null {
@@ -289,9 +301,10 @@ export class RangeReads {
     if (compareKeys(from, range.start) > 0) range = { ...range, start: from };
     let first: (ReadMeta & { readonly revision: Index }) | null = null;
     let count = 0;
+    const hiding = this.#hiding(options);
     for (let steps = 1; range !== null; steps++) {
       const level: ReadOptions = first === null ? local : stepOf(options);
-      const answer = await this.#step({ type: "count", range, limit, goneMax }, level);
+      const answer = await this.#step({ type: "count", range, limit, goneMax, ...hiding }, level);
       if (!answer.ok) return answer;
       assert(answer.answer.type === "count", "the result is that of a count");
       first ??= { ...answer.meta, revision: answer.revision };

@@ -197,6 +197,8 @@ export interface ListQuery {
   readonly groups: { readonly prefix: string; readonly delimiter: string } | null;
   /** See `ScanOptions`. Only without `groups`. */
   readonly indexOnly?: boolean;
+  /** Hide the rows whose date is before this time of day. Default: hide none. */
+  readonly wallMs?: number | undefined;
   /** Stop after skipping this many deleted rows. Default: no limit. */
   readonly goneMax?: number;
 }
@@ -207,6 +209,8 @@ export interface CountQuery {
   readonly range: KeyRange;
   /** Stop after counting this many rows. */
   readonly limit: number;
+  /** Hide the rows whose date is before this time of day. Default: hide none. */
+  readonly wallMs?: number | undefined;
   /** Stop after skipping this many deleted rows. Default: no limit. */
   readonly goneMax?: number;
 }

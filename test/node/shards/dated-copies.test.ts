@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { Client } from "../../../client/client.ts";
+import { json as jsonOf, type Client } from "../../../client/client.ts";
 import { shardOfKey } from "../../../client/wire/shard-key.ts";
 import { backup } from "../../../cmd/directory/backup.ts";
 import { check } from "../../../cmd/directory/check.ts";
@@ -16,6 +16,7 @@ import { declared } from "../../../server/app/operations.ts";
 import type { Rights } from "../../../server/store/tokens.ts";
 import { askPort } from "../../e2e/http.ts";
 import { scenario, shared, type Scope } from "../../e2e/scope.ts";
+import { until } from "../../e2e/wait.ts";
 import { freeCluster } from "../embedded-nodes.ts";
 import { endpointOf, loneNode, restoreAt, restoredCluster } from "./backup-scene.ts";
 import {
@@ -25,7 +26,7 @@ import {
   passTwoHours,
   putDatedKeys,
 } from "./dated-keys.ts";
-import { recordKeyspace, untilShardsSettle } from "./keyspace-nodes.ts";
+import { recordKeyspace, settleMs, untilShardsSettle } from "./keyspace-nodes.ts";
 import { standbyOf } from "./standby-scene.ts";
 
 /** The keys with a time to live outlast the two hours that pass. */
@@ -164,6 +165,10 @@ scenario(
     const source = await (await restoredCluster(scope, file(), 1, { keepsTtls })).start();
     const standby = await standbyOf(scope, { follow: endpointOf(source.server) });
     for (const key of codes) await standby.untilValue("shop", key, "v");
+    const logins = (kv: Client) => kv.typed(jsonOf<{ user: string }>(), "login/");
+    await logins(source.kv).index(["user"]).create();
+    await logins(source.kv).put("old", { user: "ada" }, { expiresAt: Date.now() + 3_600_000 });
+    await logins(source.kv).put("far", { user: "ada" });
     await source.kv.put("count", "5", { expiresAt: Date.now() - 1_000 });
     await source.kv.incr("count");
     await standby.untilValue("default", "count", "1");
@@ -171,7 +176,26 @@ scenario(
     await standby.restart(() => passTwoHours(scope));
     await standby.untilValue("default", "count", "1");
     assert.is((await standby.ask("GET /v1/kv/code/1?level=local")).status, 404);
-    assert.match((await standby.ask("GET /v1/kv?prefix=code/&level=local")).text, "code/1");
+    const level = "local";
+    for (const kv of [standby.node().kv, standby.node().kv.keyspace("shop")]) {
+      await until("the shards run", settleMs, () => kv.get("far", { level }));
+      const keys = await kv.keys({ prefix: "", level }).toArray();
+      assert.equal(
+        keys.filter((key) => !["count", "login/far"].includes(key)),
+        ["far", "ttl"],
+      );
+      assert.is(await kv.count({ prefix: "code/", level }), 0);
+      assert.is(await kv.count({ prefix: "far", level }), 1);
+    }
+    const byUser = logins(standby.node().kv).index(["user"]);
+    assert.equal(await byUser.keys({ equals: ["ada"], level }).toArray(), ["far"]);
+    assert.is(await byUser.count({ equals: ["ada"], level }), 1);
+    const { revision } = (await standby.ask("GET /v1/standby")).json();
+    const at = async (past: number) =>
+      (await standby.ask(`GET /v1/kv?prefix=code/&level=local&revision=${past}`)).text;
+    assert.not.match(await at(Number(revision)), "code/", "a later page of a list");
+    assert.match(await at(Number(revision) - 1), "code/", "the history");
+    assert.not.match((await standby.ask("GET /v1/kv?delimiter=/&level=local")).text, "code/");
     assert.is((await standby.ask("POST /v1/standby/promote")).status, 200);
     await inBoth(standby.node().kv, assertCodesExpired);
   },
