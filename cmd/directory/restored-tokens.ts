@@ -31,14 +31,18 @@ function listOf(table: TokenTable): string {
   return `${counted(names.length, "token", "tokens")} (${listed})`;
 }
 
-function refuseTokens(table: TokenTable, subject: string, madeMs: number | undefined): void {
-  if (placesIn(table).length === 0) return;
+/** `finding` says which tokens the data has. */
+export function tokenRefusal(finding: string, madeMs: number | undefined): StartError {
   const age =
     madeMs === undefined ? "of unknown age" : `${renderTime(Math.max(0, Date.now() - madeMs))} old`;
-  throw new StartError(
-    `the data is ${age}, and ${subject} ${listOf(table)}, which may have been revoked since; ` +
+  return new StartError(
+    `the data is ${age}, and ${finding}, which may have been revoked since; ` +
       "add --keep-tokens to restore the tokens, or --no-tokens to get one new admin token",
   );
+}
+
+function refuseTokens(table: TokenTable, subject: string, madeMs: number | undefined): void {
+  if (placesIn(table).length > 0) throw tokenRefusal(`${subject} ${listOf(table)}`, madeMs);
 }
 
 /** Throws a `StartError` if a backup or a base has tokens. It reads only their rows, so it can precede the long work. */

@@ -11,12 +11,13 @@ import {
   type KeyspaceUpload,
 } from "../../directory/keyspace-upload.ts";
 import { requireEmptyNodes, restoreFrom, type RestoreOptions } from "../../directory/restore.ts";
-import { refuseTokensIn } from "../../directory/restored-tokens.ts";
+import { refuseTokensIn, tokenRefusal } from "../../directory/restored-tokens.ts";
 import { readArchiveKey } from "../key/key-flag.ts";
 import { Archive, ArchiveDamaged } from "../read/archive.ts";
 import { isoTime } from "../read/heads.ts";
 import { openStore } from "../store/open-store.ts";
 import { KeyspaceLost } from "./keyspace-lost.ts";
+import { firstLoggedToken } from "./logged-tokens.ts";
 import { RestorePlanner, type RestoreWish } from "./plan.ts";
 import { withRebuiltState, type RebuildOptions, type RebuiltState } from "./rebuild.ts";
 import type { RestoreTarget } from "./target.ts";
@@ -33,8 +34,10 @@ interface NamedArchive {
 async function planned({ file, keyFile }: NamedArchive, wish: Omit<RestoreWish, "warn">) {
   const store = openStore(file, { waitsThroughOutage: true });
   const archive = new Archive(store, await readArchiveKey(keyFile));
-  const newest = await archive.newest(warn);
-  const plans = await new RestorePlanner(archive, newest).plan({ ...wish, warn });
+  const losses: string[] = [];
+  const isNewest = wish.target.kind === "newest";
+  const newest = await archive.newest(isNewest ? (text) => void losses.push(text) : warn);
+  const plans = await new RestorePlanner(archive, newest).plan({ ...wish, losses, warn });
   const explain = async (error: unknown): Promise<never> => {
     const now = error instanceof ArchiveDamaged ? await archive.newest(() => {}) : newest;
     const isDeleted = plans.some(({ reachedMs }) => reachedMs < now.first.timeMs);
@@ -67,8 +70,11 @@ export async function restoreFromArchive(
     acceptsLoss: options.acceptsLoss,
     ifLost: options.skipsDamaged === true ? ifLost : undefined,
   });
-  const inspect: RebuildOptions["inspect"] = (base, { madeMs }) => {
-    if (options.keepsTokens === undefined) refuseTokensIn(base, "its base has", madeMs);
+  const inspect: RebuildOptions["inspect"] = async (base, plan, place) => {
+    if (options.keepsTokens !== undefined || plan.point.group !== 0) return;
+    refuseTokensIn(base, "its base has", plan.madeMs);
+    const id = await firstLoggedToken(place, plan);
+    if (id !== null) throw tokenRefusal(`its log has tokens (the first is ${id})`, plan.madeMs);
   };
   return restoreFrom(options, (below, make) =>
     rebuilt(async ({ lines, source }) => [...lines, ...(await make(source))], { below, inspect }),
@@ -101,6 +107,7 @@ export async function restoreKeyspaceFromArchive(
     target,
     keyspace,
     withOthers: false,
+    acceptsLoss: values.acceptLoss,
   });
   if (target.kind === "revision" && plans[0]?.settings?.shardDepth !== undefined) {
     const shard = Math.floor(target.revision / indexesOfShard);

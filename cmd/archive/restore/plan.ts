@@ -55,7 +55,9 @@ export interface RestoreWish extends Pick<KeyspacePlan, "ifLost"> {
   readonly keyspace: string;
   /** Whether the other keyspaces of that time are restored too. */
   readonly withOthers: boolean;
-  /** Whether another keyspace may be missing, or older than the target. Default: false. */
+  /** What is already known to be lost, such as a damaged end of the archive. Default: nothing. */
+  readonly losses?: readonly string[];
+  /** Whether `losses` are accepted, and another keyspace may be missing, or older than the target. Default: false. */
   readonly acceptsLoss?: boolean | undefined;
   readonly warn: (text: string) => void;
 }
@@ -103,7 +105,7 @@ export class RestorePlanner {
     const main =
       target.kind === "revision" ? planOfRevision(found, target.revision) : planOfTime(found, ms);
     const plans = [main];
-    const losses: string[] = [];
+    const losses = [...(wish.losses ?? [])];
     for (const other of withOthers
       ? found.head.keyspaces.filter((each) => each !== found.keyspace)
       : []) {

@@ -34,12 +34,20 @@ export interface ReplayPlace {
   readonly progress: (text: string) => Promise<void>;
   readonly warn: (text: string) => void;
   /** Gets each base as soon as it is downloaded. It may throw to end the restore. */
-  readonly inspect?: ((base: BackupReader, plan: ShardPlan) => void) | undefined;
+  readonly inspect?:
+    | ((base: BackupReader, plan: ShardPlan, place: ReplayPlace) => Promise<void>)
+    | undefined;
 }
 
 /** A store flushes far earlier, unless its disk is full. */
 const unflushedBytesMax = 32 << 20;
 const stepBytes = 1 << 20;
+
+/** Whether an entry belongs to the target, if all earlier entries do. */
+export const isBeforeTarget = (
+  { point, revision, logMs }: ShardPlan,
+  { index, timeMs }: LogEntry,
+): boolean => index <= revision && (index <= point.revision || timeMs < logMs);
 
 export class ShardReplay {
   readonly plan: ShardPlan;
@@ -91,7 +99,7 @@ export class ShardReplay {
       const backup = BackupReader.open(driver, file);
       const { head } = backup;
       try {
-        place.inspect?.(backup, plan);
+        await place.inspect?.(backup, plan, place);
       } finally {
         backup.close();
       }
@@ -119,13 +127,8 @@ export class ShardReplay {
   }
 
   /** Whether the next entry belongs to the target. */
-  wants({ index, timeMs }: LogEntry): boolean {
-    const { point, revision, logMs } = this.plan;
-    return (
-      this.lastWanted === index - 1 &&
-      index <= revision &&
-      (index <= point.revision || timeMs < logMs)
-    );
+  wants(entry: LogEntry): boolean {
+    return this.lastWanted === entry.index - 1 && isBeforeTarget(this.plan, entry);
   }
 
   apply(entry: LogEntry): void {

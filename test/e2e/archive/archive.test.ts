@@ -1,7 +1,10 @@
 /** An archive in a directory: restores to a time and a revision, and its lag. */
 
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { nameOfSegment } from "../../../cmd/archive/read/format.ts";
 import { createKeyspaceAt } from "../keyspaces.ts";
 import { scenario } from "../scope.ts";
 import { until } from "../wait.ts";
@@ -84,5 +87,29 @@ scenario(
     assert.not.match(await metrics(), "kv_archive_lag_seconds{");
   },
 );
+
+scenario("a token after the base, and a damaged end, stop a restore at once", async (scope) => {
+  const { cluster, scene, archiver, kv } = await archivedNode(scope);
+  const { revision } = await kv.put("token/a", "1");
+  await scene.reached(revision);
+  await scene.stop(archiver);
+  const made = await scene.run("token create root --admin");
+  const [token = ""] = /kv_[\w-]{56}/.exec(made) ?? [];
+  scene.environment["KV_TOKEN"] = token;
+  const next = scene.start("archive run @");
+  cluster.token = token;
+  await scene.reached((await clientOfCluster(scope, cluster).put("b", "2")).revision);
+  await scene.stop(next);
+  const restore = (flags = "") =>
+    scene.run(`restore @ --data-dir ${scope.temporaryDirectory()} ${flags}`.trim());
+  assert.match(await restore(), /^1 kv: the data is .* its log has tokens .*--no-tokens.*\n$/);
+  assert.match(await restore(`--revision ${revision}`), /^0 /);
+
+  const { last } = await scene.archive.end(() => {});
+  writeFileSync(join(scene.location, nameOfSegment(last)), "damaged");
+  assert.match(await restore("--no-tokens"), /^1 kv: .*ends before it.*add --accept-loss\n$/);
+  assert.match(await restore("--no-tokens --accept-loss"), /^0 /);
+  assert.match(await restore(`--revision ${revision}`), /^0 /);
+});
 
 test.run();
