@@ -74,7 +74,7 @@ export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyFor
       const only = values.shard ?? (parts.length === 1 ? shardOfBackup(head) : undefined);
       const layout = shards > 1 && { shards, shardDepth };
       const isOneBackup = backup.archive?.contents.inconsistent?.includes(source) !== true;
-      return restoreEach({ shard: only, shardCount: shards, isOneBackup }, (shard) => {
+      return restoreEach({ shard: only, shardCount: shards, isOneBackup }, (shard, wholeCut) => {
         const part = must(partOf(shard) ?? null, "the backup has the shard");
         const bytes = () => backup.bytesOf(part, uploadPieceBytesMax);
         const { applied, madeMs } = must(heads[selected.indexOf(part)], "it was read");
@@ -84,7 +84,7 @@ export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyFor
         const age = values.keepTtls === true ? { keepTtls: undefined } : { madeMs };
         return restorePart(
           options,
-          { ...values, ...settings, ...layout, ...(isUndated && age), shard },
+          { ...values, ...settings, ...layout, ...(isUndated && age), shard, wholeCut },
           { bytes, size: sizes.get(part), revision },
         );
       });
@@ -118,9 +118,9 @@ export async function refusalOfCut(
 ): Promise<Failure | null> {
   if (values.acceptLoss === true) return null;
   const shards = { shard: values.shard, shardCount: values.shards ?? 1, isOneBackup: isCut };
-  return cutObstacle(shards, async (shard) => {
+  return cutObstacle(shards, async (shard, wholeCut) => {
     const revision = must(revisions[values.shard === undefined ? shard : 0], "it is selected");
-    const asked = { ...values, shard, revision, upload: randomUUID(), dryRun: true };
+    const asked = { ...values, shard, wholeCut, revision, upload: randomUUID(), dryRun: true };
     const chosen = await firstReady(endpoints, (node) => sendRestore(node, asked));
     if (chosen.ok) chosen.node.close();
     return chosen;

@@ -203,7 +203,7 @@ export class SplitTarget {
     const bytes = () => createReadStream(path, { highWaterMark: uploadPieceBytesMax });
     return restorePart(
       this.#options,
-      { ...this.#options.values, ...settings, shard },
+      { ...this.#options.values, ...settings, shard, wholeCut: true },
       { bytes, revision },
     );
   }

@@ -21,10 +21,13 @@ import {
 import { replicasOnNodeMax } from "../../server/features/keyspaces/placement/placement.ts";
 import {
   intactShard,
+  mixedInstants,
+  mixesInstants,
   replacedShard,
   restoreConflict,
   withRestoredShard,
   type ReplacedShard,
+  type RestoringCluster,
   type ShardSeed,
 } from "../../server/features/keyspaces/placement/restoring.ts";
 import {
@@ -263,7 +266,7 @@ export class KeyspaceRestorer implements Restoring {
       replicas,
       revision: isEmpty ? null : built.entry,
       deadlines: built.deadlines,
-      ...(target.layout !== null && { warning: noCutWarning }),
+      ...(target.layout !== null && asked.isOfWholeCut !== true && { warning: noCutWarning }),
       ...(await this.#grown(group)),
     };
   }
@@ -282,12 +285,17 @@ export class KeyspaceRestorer implements Restoring {
     const found = this.#replacedIn(survey.catalog, asked, survey);
     if (!found.ok) return found;
     const { old } = found;
-    if (old === null) return { ok: true, old, survey };
-    const source = announcedEnd(survey, old.shard, asked);
-    return (
-      lossObstacle(survey, old.shard, { asked, source }) ??
-      oldNodesObstacle(survey, old.shard, asked) ?? { ok: true, old, survey }
-    );
+    const source = old && announcedEnd(survey, old.shard, asked);
+    const loss = old && lossObstacle(survey, old.shard, { asked, source });
+    // An empty shard is asked to lose all its data.
+    const isAccepted = asked.acceptsLoss === true || asked.isEmpty === true;
+    if (!isAccepted && mixesInstants(survey.catalog, asked, this.#clusterIn(survey)))
+      return mixedInstants([asked.shard], loss ? [loss.detail] : []);
+    return loss ?? (old && oldNodesObstacle(survey, old.shard, asked)) ?? { ok: true, old, survey };
+  }
+
+  #clusterIn(survey: ShardSurvey): RestoringCluster {
+    return { clusterId: this.#clusterId, silentIn: (shard) => silentVoters(survey, shard) };
   }
 
   /** A leader notices only after some seconds that its majority is gone. */
@@ -313,10 +321,7 @@ export class KeyspaceRestorer implements Restoring {
     survey: ShardSurvey,
   ): Result<{ readonly old: ReplacedShard }> {
     const { shards } = this.#options;
-    const found = replacedShard(catalog, asked, {
-      clusterId: this.#clusterId,
-      silentIn: (shard) => silentVoters(survey, shard),
-    });
+    const found = replacedShard(catalog, asked, this.#clusterIn(survey));
     if (!found.ok) return found;
     const running = shards.replicas.running;
     // The voters in the catalog may be old.

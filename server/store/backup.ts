@@ -57,8 +57,10 @@ export interface RestoreRequest {
   readonly isEmpty?: boolean;
   /** Whether a shard that has lost its majority may be replaced. */
   readonly isForced: boolean;
-  /** Whether a copy that is newer than the source, or cannot be compared with it, may be lost. Default: false. */
+  /** Whether a copy that is newer than the source or cannot be compared with it, and messages between shards, may be lost. Default: false. */
   readonly acceptsLoss?: boolean;
+  /** Whether the client restores all shards in their order, from one consistent cut. Default: false. */
+  readonly isOfWholeCut?: boolean;
   /** Whether the processes of the removed nodes have ended, so that the restore need not wait for them. Default: false. */
   readonly areOldNodesStopped?: boolean;
   /** Whether keys past their date stay until `kv dates resume`. Default: false. */
@@ -105,7 +107,7 @@ export const restoredShardJson = namedObject("RestoredShard", {
   ),
   warning: optionalField(
     v.string(),
-    "If the keyspace has several shards: the risk for messages between them.",
+    "With several shards, and without `wholeCut`: the risk for messages between them.",
   ),
 });
 export type RestoredShard = ValueOf<typeof restoredShardJson>;

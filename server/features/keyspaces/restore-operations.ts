@@ -41,7 +41,7 @@ import {
 } from "./operations.ts";
 import { nodesPhrase, shardsPhrase } from "./placement/phrases.ts";
 import { untilAborted } from "../../base/delay.ts";
-import { isIntact, restoreConflict } from "./placement/restoring.ts";
+import { alsoAccepted, isIntact, isMixed, mixedInstants } from "./placement/restoring.ts";
 
 export const uploadPieceBytesMax = 1 << 20;
 /** A node answers when it has copied all data. */
@@ -95,7 +95,11 @@ const restoreKeyspace = operation({
       force: optionalField(v.boolean(), "Replace a shard that has lost most of its replicas."),
       acceptLoss: optionalField(
         v.boolean(),
-        "Also if a node has a newer copy than the source, or one that cannot be compared.",
+        "Also if a node has a newer copy than the source, or one that cannot be compared, or if messages between shards may be lost or count twice.",
+      ),
+      wholeCut: optionalField(
+        v.boolean(),
+        "The client uploads all shards in their order, from one consistent backup. Otherwise one of several shards needs `acceptLoss`.",
       ),
       oldNodesStopped: optionalField(
         v.boolean(),
@@ -115,7 +119,7 @@ const restoreKeyspace = operation({
   },
   answer: plainKind("The restored shard.", restoredShardJson),
   errors: {
-    409: "The keyspace must not be replaced, or the source has no data or is not the newest copy. With `Retry-After`: removed nodes may serve it until then.",
+    409: "The keyspace must not be replaced, the source has no data or is not the newest copy, or the shards would be of different instants. With `Retry-After`: removed nodes may serve it until then.",
   },
   async run({ operations }, asked) {
     const { name, shard = 0, upload = null, fromNode = null, force, dryRun } = asked;
@@ -134,6 +138,7 @@ const restoreKeyspace = operation({
       isForced: force === true,
       isDryRun: dryRun === true,
       acceptsLoss: asked.acceptLoss === true,
+      isOfWholeCut: asked.wholeCut === true,
       areOldNodesStopped: asked.oldNodesStopped === true,
       holdsDates: asked.holdDates === true,
       keepsTtls: asked.keepTtls === true,
@@ -183,17 +188,23 @@ function splitProblem(values: RestoreValues): readonly [what: string, advice: st
     : [`--shards cannot be combined with --${flagNameOf(given)}`, "use one of them"];
 }
 
-export function sendRestore(
+export async function sendRestore(
   store: Pick<CommandStore, "send">,
   values: RestoreValues & {
     readonly upload?: string;
     readonly revision?: number;
     readonly madeMs?: number | undefined;
+    readonly wholeCut?: true | undefined;
   },
   signal?: AbortSignal,
 ) {
   const waitMs = values.dryRun === true ? 0 : restoreMsMax;
-  return sendOperation(store, restoreKeyspace, values, { signal, waitMs });
+  const send = (asked: typeof values) =>
+    sendOperation(store, restoreKeyspace, asked, { signal, waitMs });
+  const sent = await send(values);
+  // A node of 1.4.0 rejects `wholeCut`, and does not need it.
+  const isOlder = !sent.ok && sent.code === "bad_request" && sent.detail.includes("wholeCut");
+  return isOlder ? send({ ...values, wholeCut: undefined }) : sent;
 }
 
 /** A node may restart or learn more meanwhile, so a command does not simply wait for the time that it was told. */
@@ -235,33 +246,28 @@ interface RestoredShards {
 }
 
 /**
- * Rejects a restore after which the shards would be of different instants. `rehearse` is a dry run for one shard. The message
- * also has the loss of newer copies, because the same flag accepts it.
+ * Asks the nodes before the first shard changes, and joins their refusals of different instants (`mixesInstants`). `rehearse` is
+ * a dry run for one shard. The message also has the loss of newer copies, because the same flag accepts it.
  */
 export async function cutObstacle(
   { shard: named, shardCount, isOneBackup = false }: RestoredShards,
-  rehearse: (shard: number) => Promise<Result<object>>,
+  rehearse: (shard: number, wholeCut?: true) => Promise<Result<object>>,
 ): Promise<Failure | null> {
   if (shardCount === 1) return null;
   const shards = named === undefined ? Array.from({ length: shardCount }, (_, at) => at) : [named];
-  const restored: number[] = [];
+  const mixed: number[] = [];
   const losses = new Set<string>();
-  let keepsOthers = named !== undefined || !isOneBackup;
+  let isWhole = named === undefined && isOneBackup;
   for (const shard of shards) {
-    const sent = await rehearse(shard);
-    if (sent.ok || waitsForOldNodes(sent)) restored.push(shard);
-    else if (isIntact(sent)) keepsOthers = true;
-    else if (sent.code !== "conflict") return notApplied(sent);
-    else if (sent.detail.includes("--accept-loss"))
-      losses.add(`; that flag also accepts this: ${sent.detail}`);
+    const sent = await rehearse(shard, isWhole || undefined);
+    if (sent.ok || waitsForOldNodes(sent)) continue;
+    if (sent.code !== "conflict") return notApplied(sent);
+    if (isIntact(sent)) isWhole = false;
+    if (isMixed(sent)) mixed.push(shard);
+    const loss = isMixed(sent) ? sent.detail.split(alsoAccepted)[1] : sent.detail;
+    if (loss?.includes("--accept-loss")) losses.add(loss);
   }
-  if (!keepsOthers || restored.length === 0) return null;
-  return notApplied(
-    restoreConflict(
-      `${shardsPhrase(restored)} may get another instant than the other shards, so messages and jobs between objects of two shards may be lost or count twice; ` +
-        `to restore nevertheless, add --accept-loss${[...losses].join("")}`,
-    ),
-  );
+  return mixed.length === 0 ? null : notApplied(mixedInstants(mixed, [...losses]));
 }
 
 const remarkOn = (restored: readonly RestoredShard[], isCut: boolean): string | null =>
@@ -273,7 +279,7 @@ const remarkOn = (restored: readonly RestoredShard[], isCut: boolean): string | 
  */
 export async function restoreEach(
   { shard: named, shardCount, isOneBackup = false }: RestoredShards,
-  restore: (shard: number) => ReturnType<typeof sendRestore>,
+  restore: (shard: number, wholeCut?: true) => ReturnType<typeof sendRestore>,
 ): Promise<ReplyForms | Failure> {
   if (named !== undefined || shardCount === 1) {
     const sent = await restore(named ?? 0);
@@ -286,7 +292,7 @@ export async function restoreEach(
   let intact: Failure | undefined;
   const untried = Array.from({ length: shardCount }, (_, shard) => shard);
   for (let shard = untried.shift(); shard !== undefined; shard = untried.shift()) {
-    const sent = await restore(shard);
+    const sent = await restore(shard, (isOneBackup && intact === undefined) || undefined);
     if (sent.ok) restored.push(sent.answer);
     // A shard whose nodes are down is more likely to be the one that the operator means.
     else if (isIntact(sent)) intact = intact === undefined || isHealthy(intact) ? sent : intact;
@@ -372,7 +378,6 @@ const restoreCommand = ownCommand({
       listed.answer.keyspaces.find(({ name }) => name === values.name) ?? {};
     const rehearse = (shard: number) =>
       sendRestore(store, { ...values, shard, dryRun: true }, signal);
-    // `--empty` asks for the loss of all data of its shards.
     const isAccepted = values.acceptLoss === true || values.empty === true;
     const obstacle = isAccepted ? null : await cutObstacle({ ...values, shardCount }, rehearse);
     if (obstacle !== null) return obstacle;

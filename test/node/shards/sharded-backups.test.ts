@@ -157,10 +157,17 @@ scenario("the file of one shard never passes for a whole keyspace", async (scope
   const headers = { "content-type": "application/json" };
   const answer = await fetch(`${url}/restore`, { method: "POST", headers, body: '{"upload":"u"}' });
   assert.match(await answer.text(), "has 3 shards of depth 1, but this one has one shard");
-  await fetch(`${url}/backup?upload=u&offset=0`, { method: "PUT", body: readFileSync(parts[0]) });
-  const body = '{"upload":"u","shards":3,"shardDepth":1}';
-  const restored = await fetch(`${url}/restore`, { method: "POST", headers, body });
-  assert.match(await restored.text(), /"warning":"unless all shards .* may be lost or count twice/);
+  const restore = async (shard: 0 | 1, more: object = {}) => {
+    const piece = { method: "PUT", body: readFileSync(parts[shard]) };
+    await fetch(`${url}/backup?upload=u&offset=0`, piece);
+    const body = JSON.stringify({ upload: "u", shards: 3, shardDepth: 1, shard, ...more });
+    return (await fetch(`${url}/restore`, { method: "POST", headers, body })).text();
+  };
+  const refused = /"status":409.*may be lost or count twice.*--accept-loss/;
+  assert.match(await restore(1), refused);
+  assert.match(await restore(0, { wholeCut: true, dryRun: true }), /^{"name":"two"/);
+  assert.match(await restore(1, { acceptLoss }), /"warning":"unless all shards .* count twice/);
+  assert.match(await restore(0, { wholeCut: true }), refused, "shard 1 is of another instant");
 });
 
 test("a restore that stops names all shards that it has not tried", async () => {

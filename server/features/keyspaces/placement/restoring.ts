@@ -11,6 +11,7 @@
  * With `force`, a missing or lost shard can also start empty. `copies.ts` has the checks that need the reports of the nodes.
  *
  * Shards are restored one by one. The first shard of a deleted keyspace creates all the others, as missing ones.
+ * A shard that may get another instant than the others needs `acceptsLoss`, because of the messages between shards.
  */
 
 import type { NodeId } from "../../../raft/entry.ts";
@@ -32,7 +33,7 @@ import { subjectOfShard } from "../../../state/catalog/shard-words.ts";
 import type { RestoreRequest } from "../../../store/backup.ts";
 import { badRequest, type Failure, type Result } from "../../../store/failure.ts";
 import { keyspaceNamed } from "./catalog-views.ts";
-import { layoutPhrase, nodesPhrase } from "./phrases.ts";
+import { layoutPhrase, nodesPhrase, shardsPhrase } from "./phrases.ts";
 import { withReplicasPlaced, type Topology } from "./placement.ts";
 import { nothingToRestoreText } from "../../../store/failure-reason.ts";
 
@@ -124,6 +125,38 @@ export function replacedShard(
       "all writes that its source lacks; add --force to do so",
   );
 }
+
+/** Whether the shard may get another instant than the other shards. Call it if `replacedShard` accepts the request. */
+export function mixesInstants(
+  catalog: Catalog,
+  asked: RestoreRequest,
+  cluster: RestoringCluster,
+): boolean {
+  const keyspace = keyspaceNamed(catalog, cluster, asked.name);
+  const shards = keyspace ? shardsOf(catalog, keyspace).filter((each) => !each.isDeleted) : [];
+  if ((shards.length || (asked.layout?.shards ?? 1)) === 1) return false;
+  if (asked.isOfWholeCut !== true || asked.upload === null) return true;
+  // The client has restored the earlier shards.
+  return shards.some(({ number }) => {
+    if (number <= asked.shard) return false;
+    const found = replacedShard(catalog, { ...asked, shard: number }, cluster);
+    return !found.ok && isIntact(found);
+  });
+}
+
+/** `losses` are the other refusals that the same flag would accept. */
+export const mixedInstants = (shards: readonly number[], losses: readonly string[]): Failure => ({
+  ...restoreConflict(
+    `${shardsPhrase(shards)} may get another instant than the other shards, so messages and jobs between objects of two shards may be lost or count twice; ` +
+      `to restore nevertheless, add --accept-loss${losses.map((loss) => alsoAccepted + loss).join("")}`,
+  ),
+  field: "wholeCut",
+});
+
+export const alsoAccepted = "; that flag also accepts this: ";
+
+export const isMixed = ({ code, field }: Failure): boolean =>
+  code === "conflict" && field === "wholeCut";
 
 /** `left` are the nodes that have a replica. The advice concerns only replicas that do not run, and deletes none. */
 function notLost(
