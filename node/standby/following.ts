@@ -34,6 +34,7 @@ import {
   type StandbyPort,
 } from "../../server/store/standby.ts";
 import type { Identity, StandbySettings } from "../../storage/directory/identity.ts";
+import { DiskError } from "../../storage/disk/disk.ts";
 import { reloadedToken } from "../config/client-token.ts";
 import { parseEndpoints } from "../config/endpoints.ts";
 import { parseRate } from "../config/follow-settings.ts";
@@ -254,6 +255,7 @@ export class Following implements StandbyPort {
       rest: (isDiscarded ? null : standby?.rest) ?? null,
       https: standby?.https ?? false,
       ...(standby?.isAhead === true && { isAhead: true }),
+      ...(!isDiscarded && standby?.settled && { settled: standby.settled }),
       rateBytes: followRate === null ? (standby?.rateBytes ?? null) : parseRate(followRate),
       keyspaces: followKeyspaces === null ? (standby?.keyspaces ?? null) : followKeyspaces.names,
     };
@@ -319,6 +321,17 @@ export class Following implements StandbyPort {
       },
       chosen: this.#settings?.keyspaces ?? null,
       shardsMax: replicasOnNodeMax,
+      settledStore: {
+        read: () => this.#settings?.settled ?? {},
+        save: (settled) => {
+          try {
+            if (this.#settings !== null) directory.saveStandby({ ...this.#settings, settled });
+          } catch (error) {
+            // A standby must run on a full disk. Without the note, a promotion may only ask needlessly.
+            if (!(error instanceof DiskError)) throw error;
+          }
+        },
+      },
       rest: () => this.#settings?.rest ?? null,
       streamOf: (name, shard) => ({
         source: this.#source.ofShard({ ...shard, name }),

@@ -47,6 +47,8 @@ export interface StandbySettings {
   readonly keyspaces: readonly string[] | null;
   /** Whether the last comparison has found the clock of this node ahead of the source. Default: false. */
   readonly isAhead?: boolean;
+  /** By group: the last entry up to which all shards of its keyspace are known to fit together. Default: none. */
+  readonly settled?: Readonly<Record<number, number>>;
 }
 
 export type ReadIdentity =
@@ -148,6 +150,22 @@ function identityOf(value: unknown): Identity | null {
 function standbyIn(value: unknown): StandbySettings {
   // Earlier versions did not store `https` and `keyspaces`.
   type Stored = Omit<StandbySettings, "https" | "keyspaces"> & Partial<StandbySettings>;
-  const { addresses, https = false, rest, rateBytes, keyspaces = null, isAhead } = value as Stored;
-  return { addresses, https, rest, rateBytes, keyspaces, ...(isAhead === true && { isAhead }) };
+  const {
+    addresses,
+    https = false,
+    rest,
+    rateBytes,
+    keyspaces = null,
+    isAhead,
+    settled,
+  } = value as Stored;
+  return {
+    addresses,
+    https,
+    rest,
+    rateBytes,
+    keyspaces,
+    ...(isAhead === true && { isAhead }),
+    ...(settled && { settled }),
+  };
 }

@@ -23,6 +23,7 @@ import { isReplaced, keptCopyWarning, obstacleOfKept, originIn } from "./kept-co
 import type { OfferedReplica } from "./offer.ts";
 import { progressOf, shardWarning } from "./progress.ts";
 import { hasDeliveries } from "./recent-deliveries.ts";
+import { SettledEntries, type RunningShard, type SettledStore } from "./settled-entries.ts";
 import type { StandbyOptions } from "./standby-options.ts";
 import { Standby } from "./standby.ts";
 
@@ -49,6 +50,8 @@ export interface FollowedShardsOptions extends Pick<
   /** The names of the keyspaces to follow. Null: all. */
   readonly chosen: readonly string[] | null;
   readonly shardsMax: number;
+  /** Default: a restart forgets which entries are settled. */
+  readonly settledStore?: SettledStore;
   /** Set while the standby must not connect. */
   readonly rest: () => "suspended" | "off" | null;
   readonly streamOf: (
@@ -77,6 +80,7 @@ export class FollowedShards {
   readonly #failures = new Map<number, { readonly detail: string; readonly againMs: number }>();
   /** The groups whose directories are known to have their origin. */
   readonly #noted = new Set<number>();
+  readonly #settled: SettledEntries;
   #chosen: readonly ChosenShard[] = [];
   /** Runs only if the source has keyspaces. */
   #retries: Timer | null = null;
@@ -89,6 +93,7 @@ export class FollowedShards {
 
   constructor(options: FollowedShardsOptions) {
     this.#options = options;
+    this.#settled = new SettledEntries(options.clock, options.settledStore);
   }
 
   get links(): readonly Standby[] {
@@ -171,14 +176,34 @@ export class FollowedShards {
     return names.length === 0 ? null : messageWarningOf(names);
   }
 
-  /** The keyspaces whose objects have recently sent messages or jobs between shards. It reads the logs. */
+  /** The keyspaces whose objects have recently sent messages or jobs between shards, or may have done so. It reads the logs. */
   get delivering(): string[] {
-    const { replicas, table } = this.#options;
+    const { table } = this.#options;
+    this.#settle();
     return keyspaceNames(table.current).filter((name) => {
       const shards = table.find(name)?.shards ?? [];
-      const logs = shards.flatMap(({ group }) => replicas.at(group)?.offered?.log ?? []);
-      return shards.length > 1 && logs.some(hasDeliveries);
+      const running = this.#running(shards);
+      const complete = running.filter(({ shard }) => this.#isComplete(shard));
+      if (complete.length > 1 && complete.some((each) => this.#settled.hasUnknown(each)))
+        return true;
+      return shards.length > 1 && running.some(({ log }) => hasDeliveries(log));
     });
+  }
+
+  #running(shards: readonly Shard[]): RunningShard[] {
+    return shards.flatMap((shard) => {
+      const offered = this.#options.replicas.at(shard.group)?.offered;
+      return offered ? { shard, replica: offered.replica, log: offered.log } : [];
+    });
+  }
+
+  #settle(): void {
+    const { table } = this.#options;
+    for (const name of new Set(this.#chosen.map(({ keyspace }) => keyspace))) {
+      const shards = table.find(name)?.shards ?? [];
+      const running = this.#running(shards);
+      if (shards.length > 1 && running.length === shards.length) this.#settled.advance(running);
+    }
   }
 
   #isComplete({ group, start }: Shard): boolean {
@@ -239,6 +264,7 @@ export class FollowedShards {
       return this.follow();
     }
     this.#warnOfLack();
+    this.#settle();
   }
 
   #noteOrigin(group: number): void {

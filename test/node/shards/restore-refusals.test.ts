@@ -4,16 +4,19 @@ import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { shardOfKey } from "../../../client/wire/shard-key.ts";
 import { backup } from "../../../cmd/directory/backup.ts";
 import { restore, type RestoreOptions } from "../../../cmd/directory/restore.ts";
 import { NodeSettings } from "../../../node/config/node-settings.ts";
 import type { NodeServer } from "../../../node/node-server.ts";
 import { askPort } from "../../e2e/http.ts";
 import { scenario, shared, type Scope } from "../../e2e/scope.ts";
+import { largeValue } from "../../e2e/trimmed-logs.ts";
+import { until } from "../../e2e/wait.ts";
 import { freeCluster } from "../embedded-nodes.ts";
 import { endpointOf, loneNode, refusalOf, restoreAt } from "./backup-scene.ts";
 import { passTwoHours } from "./dated-keys.ts";
-import { keyspaceNodes } from "./keyspace-nodes.ts";
+import { keyspaceNodes, settleMs } from "./keyspace-nodes.ts";
 import { areCurrent, standbyOf } from "./standby-scene.ts";
 
 async function backupOf(scope: Scope, server: NodeServer): Promise<string> {
@@ -147,6 +150,39 @@ scenario("shards of different instants need --accept-loss", async (scope) => {
   const refused = await standby.ask("POST /v1/standby/promote?force");
   assert.match(refused.text, /"status":409.*the shards of bank may end .*--accept-loss/);
   assert.is((await standby.ask("POST /v1/standby/promote?acceptMissing&acceptLoss")).status, 200);
+});
+
+scenario("a copy of a shard needs --accept-loss until the other shards follow", async (scope) => {
+  const source = await keyspaceNodes(scope, { snapshotEntries: 20 });
+  await source.create({ name: "bank", on: [[1], [2]] }, { name: "plain", on: [[1], [1]] });
+  const [{ kv }, server] = [source.nodeOf(1), source.serverOf(1)];
+  const standby = await standbyOf(scope, { follow: endpointOf(server) });
+  await standby.untilInfo("all shards are current", areCurrent(4));
+  const layout = { shards: 2, depth: 2 };
+  const tag = ["{a}", "{b}", "{c}", "{d}", "{e}"].find((key) => shardOfKey(key, layout) === 0);
+  const groupOf = (name: string) => server.shards.catalog.table.find(name)?.shards[0]?.group ?? 0;
+  await standby.restart(async () => {
+    await kv.keyspace("bank").put(`account///${tag}/receipt/${"0".repeat(32)}`, '"done"');
+    for (const name of ["bank", "plain"]) {
+      const { revision } = await kv.keyspace(name).put(`${tag}`, "v");
+      await until("the log is trimmed", settleMs, async () => {
+        await kv.keyspace(name).put(`${tag}/large`, largeValue);
+        return Number(server.shards.replicas.at(groupOf(name))?.offered?.log.firstIndex) > revision;
+      });
+    }
+    await source.nodeOf(2).stop();
+  });
+  await standby.untilInfo("both shards are copied", (info) => {
+    const copied = info.shards?.filter(({ copies }) => copies > 0);
+    return copied?.length === 2 && areCurrent(3)(info);
+  });
+  await until("the standby has stored that plain fits together", settleMs, () =>
+    readFileSync(join(standby.path, "identity"), "utf8").includes('"settled"'),
+  );
+  await standby.restart(() => Promise.all([1, 3].map((id) => source.nodeOf(id).stop())));
+  const refused = await standby.ask("POST /v1/standby/promote");
+  assert.match(refused.text, /"status":409.*the shards of bank may end .*--accept-loss/);
+  assert.is((await standby.ask("POST /v1/standby/promote?acceptLoss")).status, 200);
 });
 
 test.run();
