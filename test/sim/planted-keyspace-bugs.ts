@@ -48,7 +48,7 @@ const recoveryBugs: readonly PlantedBug[] = [
   {
     name: "recovery: a restore does not wait for removed nodes that still run",
     file: "node/backup/keyspace-restorer.ts",
-    find: "oldNodesObstacle(survey, old.shard, asked) ?? ",
+    find: "(old && oldNodesObstacle(survey, old.shard, asked)) ?? ",
     replace: "",
   },
   {
