@@ -61,9 +61,6 @@ function checkNames(options: object, names: readonly string[]): void {
 /** A node in another program has no prompt, so `--no-repl` changes nothing. */
 const noPrompt = { KV_NO_REPL: "1" };
 
-const unsetDirectory =
-  "`dataDir` is undefined, so the data is deleted when this node stops; give a path, or omit the option for temporary data";
-
 export function setupOf(options: NodeOptions): NodeSetup {
   const { http, log = printStderr, secret, observe, network, logStore, clock } = options;
   const isSingle = options.single === true;
@@ -86,7 +83,7 @@ export function setupOf(options: NodeOptions): NodeSetup {
     print: log,
     ...(observe && { observe }),
     replace: { network, logStore, clock },
-    warnings: temporary && "dataDir" in options ? [unsetDirectory] : [],
+    warnings: [],
     worded: withOptionNames,
     isForUser: false,
   };

@@ -43,10 +43,11 @@ export function checkSingle(options: Readonly<Record<string, unknown>>): void {
       `\`${ofPort}\` needs a port, which a single node opens only with an address in \`http\``,
     );
   }
-  const { dataDir = "" } = options;
-  if (typeof dataDir !== "string" || dataDir === ":memory:") {
+  const { dataDir } = options;
+  if ("dataDir" in options && (typeof dataDir !== "string" || dataDir === ":memory:")) {
+    const verb = dataDir === undefined ? "is undefined, but must be" : "must be";
     throw new UsageError(
-      "`dataDir` must be the path of a directory; for temporary data, remove the option",
+      `\`dataDir\` ${verb} the path of a directory; for temporary data, remove the option`,
     );
   }
 }

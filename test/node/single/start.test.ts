@@ -47,20 +47,29 @@ scenario("a node replaces the single node of its directory, and keeps the data",
   assert.equal(readdirSync(options.dataDir), ["node-1"]);
 });
 
-scenario("an undefined `dataDir` and a replaced node get one warning each", async (scope) => {
+scenario(
+  "an undefined `dataDir` is rejected, because the data would be temporary",
+  async (scope) => {
+    await rejectsWith(
+      startSingle(scope, { dataDir: undefined as never }),
+      "`dataDir` is undefined",
+    );
+    await (await startSingle(scope)).kv.put("a", "1");
+  },
+);
+
+scenario("a replaced node gets one warning", async (scope) => {
   const lines: string[] = [];
   const options = { log: (line: string) => void lines.push(line) };
-  const counts = () =>
-    ["is undefined", "replaces"].map((text) => lines.filter((line) => line.includes(text)).length);
+  const count = () => lines.filter((line) => line.includes("replaces")).length;
   const stored = { ...options, dataDir: scope.temporaryDirectory() };
   await startSingle(scope, options);
   await (await startSingle(scope, stored)).stop();
   await startSingle(scope, stored);
-  assert.equal(counts(), [0, 0]);
-  await startSingle(scope, { ...options, dataDir: undefined as never });
+  assert.is(count(), 0);
   await startSingle(scope, stored);
   await startSingle(scope, stored);
-  assert.equal(counts(), [1, 1]);
+  assert.is(count(), 1);
 });
 
 scenario("a node starts over in the deleted directory of a running node", async (scope) => {
