@@ -73,8 +73,9 @@ function parseCommandLine(line: string): Parsed {
   if (slip !== null) return slip;
   if (name === "txn") return words.problem(Infinity, ["txn needs JSON", transactionExample]);
   const parsed = parseCommand(words);
-  const warning = slipWarning(line, rest) ?? words.flagWarning();
-  return parsed.ok && warning !== null ? { ...parsed, warning } : parsed;
+  if (!parsed.ok) return parsed;
+  const warning = slipWarning(line, rest);
+  return words.misplacedFlag() ?? (warning === null ? parsed : { ...parsed, warning });
 }
 
 /** Parses the words and flags of a shell command, such as `kv put key value`. */

@@ -101,12 +101,15 @@ export class WordArguments {
     return this.#words.map(({ bytes }) => textIfUtf8(bytes) ?? "\ufffd");
   }
 
-  /** Says that an argument looks like a flag. Null if none does. */
-  flagWarning(): string | null {
+  /** The problem if an argument without quotes looks like a flag, otherwise null. */
+  misplacedFlag(): Problem | null {
     const word = this.#words.find((each) => /^[a-z]/.test(flagIn(this.#line, each)[0]));
     if (word === undefined) return null;
     const text = renderLine(shorten(textIfUtf8(word.bytes) ?? ""));
-    return `${text} is read as an argument, not as a flag (help ${this.name} lists the flags, which come last)`;
+    return problemAt(this.#line, word.start, [
+      `the argument ${text} looks like a flag`,
+      `put quotes around it, or see help ${this.name} for the flags, which come last`,
+    ]);
   }
 
   wrongFlag(flag: string, what: WordProblem): Problem {

@@ -203,10 +203,10 @@ scenario(
     const json = await run("printf '.bail off\\n.mode json\\nincr a' | $kv shell");
     assert.equal([json.code, json.err], [1, ""]);
     assert.match(json.out, /\n\{"ok":false,/);
-    const warned = await run("echo 'list --revrese' | $kv shell");
+    const warned = await run(String.raw`printf '%s\n' 'get a\.b' | $kv shell`);
     assert.equal(
       [warned.code, warned.err.split(" (")[0]],
-      [0, "warning: --revrese is read as an argument, not as a flag"],
+      [0, String.raw`warning: a\.b is read as a.b`],
     );
     assert.is((await run("echo 'get none' | $kv shell")).code, 0);
     if (existsSync("/dev/full"))

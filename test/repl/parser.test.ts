@@ -33,7 +33,7 @@ const puts: [line: string, key: string, value: string][] = [
   ["put k \\😀", "k", "😀"],
   ['put k "\\n\\t\\r\\\\\\"\\x41\\u{1f600}"', "k", '\n\t\r\\"A😀'],
   ['put k "\\$\\\'"', "k", "$'"],
-  ["put -k --value", "-k", "--value"],
+  ["put -k '--value'", "-k", "--value"],
   ["put k #v", "k", "#v"],
   ["put k {}", "k", "{}"],
   ["put __proto__ constructor", "__proto__", "constructor"],
@@ -65,7 +65,7 @@ const others: [line: string, command: unknown][] = [
   ['del "a b"', { name: "del", key: "a b", options: {} }],
   ["list", { name: "list", options: { prefix: "", instantOfEachShard: true } }],
   ["list user/", { name: "list", options: { prefix: "user/", instantOfEachShard: true } }],
-  ["list --x", { name: "list", options: { prefix: "--x", instantOfEachShard: true } }],
+  ["list '--x'", { name: "list", options: { prefix: "--x", instantOfEachShard: true } }],
   [
     "get k --max-stale 2s",
     { name: "get", key: "k", options: { level: "local", maxStaleMs: 2_000 } },
@@ -204,6 +204,19 @@ test("a word that is only partly in quotes is rejected", () => {
     assert.match(problemOf(`put k ${word}`).advice, `single quotes around it: '${word}'`);
 });
 
+test("an argument that looks like a flag is rejected, unless it is in quotes", () => {
+  for (const line of ["list --revrese", "put k --ttl=30s", "put --ttl 30s", "delrange --al"])
+    assert.match(problemOf(line).detail, "looks like a flag");
+  for (const line of [
+    "list '--revrese'",
+    'put k "--ttl=30s"',
+    "put k --",
+    "put k ---",
+    "incr k -5",
+  ])
+    assert.ok(parseLine(line).ok, line);
+});
+
 test("a word that a shell would read in the same way gets a warning if it may be a mistake", () => {
   const warningOf = (line: string): string | undefined => {
     const parsed = parseLine(line);
@@ -211,7 +224,6 @@ test("a word that a shell would read in the same way gets a warning if it may be
   };
   assert.match(warningOf(String.raw`put k a\.b`) ?? "", "is read as a.b");
   assert.match(warningOf(String.raw`put k "C:\temp"`) ?? "", "keep its backslash");
-  assert.match(warningOf("list --revrese") ?? "", "--revrese is read as an argument");
   for (const word of [
     String.raw`'it'\''s'`,
     String.raw`a\ b\\`,
