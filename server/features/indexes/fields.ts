@@ -99,6 +99,10 @@ export const queryFields = {
   end: optionalField(boundField, "The next field is less than this JSON value."),
 };
 
+/** An index has numbers as doubles, so up to 2,048 ids of 64 bits would match this value. */
+const isLargeId = (value: FieldValue): boolean =>
+  typeof value === "number" && Math.abs(value) >= 2 ** 53 && Math.abs(value) <= 2 ** 64;
+
 /** Null if the parts of a query fit together. `named` writes the name of a parameter or a flag. */
 export function queryProblem(
   { fields, equals, start, end }: IndexQuery,
@@ -107,6 +111,10 @@ export function queryProblem(
   if (equals.length > fields.length) {
     const detail = `the query has ${equals.length} values, but the index has ${counted(fields.length, "field", "fields")}`;
     return { at: "equals", problem: [detail, "give at most one value for each field"] };
+  }
+  if (equals.some(isLargeId)) {
+    const detail = "an index cannot tell integers beyond 2^53 from their neighbours";
+    return { at: "equals", problem: [detail, "store and query such ids as text"] };
   }
   if ((start ?? end) !== undefined && equals.length === fields.length) {
     const at = start === undefined ? "end" : "start";
