@@ -2,8 +2,10 @@
 
 import { spawn, type SpawnOptions } from "node:child_process";
 import { constants } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
 import { givenEnvironment } from "../../node/config/environment.ts";
 import { printStderr } from "../../node/process/output.ts";
+import { descendants, signalEach, type RunningProcess } from "../process/descendants.ts";
 import { ignoresHangup, shutdownSignals } from "../process/signals.ts";
 
 /** The program and its arguments. */
@@ -11,6 +13,8 @@ export type CommandWords = readonly [string, ...string[]];
 
 /** If the command must end, it gets SIGTERM, and after this time SIGKILL. */
 const killMs = 5_000;
+/** Time between two checks whether the processes of a stopped command have ended. */
+const checkMs = 50;
 /** Shell conventions: the program does not exist, or cannot be executed. */
 const notFoundCode = 127;
 const notRunnableCode = 126;
@@ -54,10 +58,17 @@ export function runCommand(
   const child = ignoresHangup()
     ? spawn("sh", ["-c", `trap "" HUP; exec "$0" "$@"`, program, ...words], options)
     : spawn(program, words, options);
+  // A process group of its own would take the terminal from the command. So its processes are noted before each signal.
+  let started: readonly RunningProcess[] = [];
+  const send = (signal: NodeJS.Signals): void => {
+    if (child.exitCode !== null || child.signalCode !== null) return;
+    started = descendants(started, child.pid);
+    child.kill(signal);
+  };
   for (const signal of shutdownSignals()) {
     // After Ctrl-C, the terminal signals the command itself.
     if (signal === "SIGINT" && process.stdin.isTTY) continue;
-    process.on(signal, () => child.kill(signal));
+    process.on(signal, () => send(signal));
   }
   // A command may end without reading its input.
   child.stdin?.on("error", () => {});
@@ -66,14 +77,14 @@ export function runCommand(
     let kill: ReturnType<typeof setTimeout> | undefined;
     const stop = (): void => {
       printStderr(`kv: ${why()}`);
-      child.kill("SIGTERM");
-      kill = setTimeout(() => child.kill("SIGKILL"), killMs);
+      send("SIGTERM");
+      kill = setTimeout(() => send("SIGKILL"), killMs);
     };
     lost.addEventListener("abort", stop);
     const end = (code: number, how: string): void => {
       clearTimeout(kill);
       lost.removeEventListener("abort", stop);
-      resolve({ code, how });
+      resolve(stopAll(started).then(() => ({ code, how })));
     };
     child.on("error", (error: NodeJS.ErrnoException) => {
       if (child.pid !== undefined) return;
@@ -87,4 +98,17 @@ export function runCommand(
     });
     if (lost.aborted) stop();
   });
+}
+
+/** A shell that ends at a signal leaves its children running. They must end before the lock or the job is released. */
+async function stopAll(started: readonly RunningProcess[]): Promise<void> {
+  if (started.length === 0) return;
+  let running = descendants(started);
+  signalEach(running, "SIGTERM");
+  const endMs = performance.now() + killMs;
+  while (running.length > 0 && performance.now() < endMs) {
+    await sleep(checkMs);
+    running = descendants(running);
+  }
+  signalEach(running, "SIGKILL");
 }
