@@ -51,6 +51,8 @@ function numberOf(
 
 function prefixOf(flags: BenchFlags): string {
   const prefix = flags.prefix ?? benchFlags.prefix.default;
+  if (prefix === "")
+    throw new UsageError("--prefix is empty, so your own keys could be overwritten; give a prefix");
   const room = keyBytesMax - String(keyCountMax).length;
   if (new TextEncoder().encode(prefix).byteLength > room || prefix.includes("\0")) {
     throw new UsageError(`--prefix must have at most ${room} bytes and no NUL character`);

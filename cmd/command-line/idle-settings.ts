@@ -39,7 +39,7 @@ export function rejectIdleVariables(
   }
 }
 
-/** One warning for each harmless setting without an effect. */
+/** One warning for each harmless setting without an effect. Throws a `UsageError` for a harmful one. */
 export function idleSettings(
   { usage, flags, startsNodes }: Subcommand,
   given: Invocation,
@@ -52,8 +52,11 @@ export function idleSettings(
   const idle = (setting: string, why: string): number =>
     warnings.push(`${setting} has no effect${why}`);
   for (const [flag, { actions }] of Object.entries(flags)) {
-    if (actions && isGiven(flag) && !actions.includes(given.words[0] ?? ""))
-      idle(`--${flag}`, `; it is for kv ${name} ${actions.join(", ")}`);
+    if (!actions || !isGiven(flag) || actions.includes(given.words[0] ?? "")) continue;
+    const meant = `kv ${name} ${actions.join(", ")}`;
+    // These flags name data to restore, so `keyspace create` would make an empty keyspace instead.
+    if (name === "keyspace") throw new UsageError(`--${flag} is only for ${meant}`);
+    idle(`--${flag}`, `; it is for ${meant}`);
   }
   if (startsNodes) {
     if (isSet("KV_SECRET") && isSet("KV_SECRET_FILE")) idle("KV_SECRET", " beside KV_SECRET_FILE");

@@ -15,7 +15,7 @@ import {
   type DataTarget,
 } from "../../node/config/endpoints.ts";
 import { UsageError, exitCodes } from "../../node/process/exit.ts";
-import { printStderr, write } from "../../node/process/output.ts";
+import { write } from "../../node/process/output.ts";
 import { subcommand } from "../command-line/subcommand.ts";
 import { aboutRequests, refuse } from "./client-commands.ts";
 
@@ -52,13 +52,16 @@ export async function runCall(
   return answer.ok ? { ok: true, json: new TextDecoder().decode(answer.bytes) } : answer;
 }
 
+/** An object or an array that has lost its quotes in the shell, or its end. */
+const brokenJson = /^\s*(?:\{.*:.*\}|\[.*\]|[[{]+\s*".*)\s*$/s;
+
 /** A word that is JSON stands for its value, and any other word for itself. */
 function argumentOf(word: string): unknown {
   try {
     return parseExactJson(word);
   } catch {
-    if (/^\s*[[{]/.test(word))
-      printStderr(`kv: ${renderLine(shorten(word))} is not valid JSON, and is sent as text`);
-    return word;
+    if (!brokenJson.test(word)) return word;
+    const advice = `put JSON in single quotes, and write such text as a JSON string: '"[text]"'`;
+    throw new UsageError(`${renderLine(shorten(word))} is not valid JSON; ${advice}`);
   }
 }

@@ -19,6 +19,7 @@ import type { DeclaredQuestion } from "../../repl/parse/declared-words.ts";
 import type { GivenFlags } from "../../repl/parse/word-arguments.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { jsonLine, renderLine } from "../../server/store/format/terminal-text.ts";
+import { unnamedKeyspace } from "../../repl/execute/keyspace.ts";
 import { ask } from "../../repl/execute/execute.ts";
 import { type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderReplyData, renderReply } from "../../repl/render/reply-text.ts";
@@ -156,6 +157,8 @@ async function runClientCommand(
   if (out !== undefined && existsSync(out)) throw new UsageError(`--out: ${out} exists already`);
   const { own: before, command: held } = cutCommand(words, wordsBehind, name);
   const command = await givenCommand(name, before, options);
+  const unnamed = unnamedKeyspace(command, () => keyspaceOf(undefined));
+  if (unnamed !== null) throw new UsageError(unnamed.detail);
   if (name === "compact") process.exit(await compactEach({ endpoints, keyspace }, command, mode));
   if (held !== null)
     return hold(command, held, { endpoints, keyspace, mode, flags: options.flags });

@@ -18,7 +18,7 @@ import type { Mode } from "../../server/store/format/mode.ts";
 import type { DeclaredQuestion } from "../parse/declared-words.ts";
 import { parseLine, type ReplCommand } from "../parse/parser.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
-import { UsedKeyspace } from "./keyspace.ts";
+import { unnamedKeyspace, UsedKeyspace } from "./keyspace.ts";
 import { firstFoundPage, listReply, printPages } from "./listing.ts";
 import { type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderReply } from "../render/reply-text.ts";
@@ -96,7 +96,9 @@ async function executeCommand(
         return options.signal === undefined ? failed(text, "bad_request", mode) : print(text);
       }
       const startMs = monotonicMs();
-      const answer = await answerTo(store, command, { ...options, mode });
+      const answer =
+        unnamedKeyspace(command, () => keyspace.name) ??
+        (await answerTo(store, command, { ...options, mode }));
       const text = answer.ok
         ? renderReply(mode, answer, options.columns)
         : refusedIn(mode, answer, command);

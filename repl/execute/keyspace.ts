@@ -2,7 +2,8 @@
 
 import * as v from "valibot";
 import type { CommandStore } from "../../server/store/command-store.ts";
-import type { Result } from "../../server/store/failure.ts";
+import type { Failure, Result } from "../../server/store/failure.ts";
+import type { DeclaredQuestion } from "../parse/declared-words.ts";
 import { parseJson } from "../../server/store/format/json-fields.ts";
 
 export interface NamedStore {
@@ -30,6 +31,10 @@ export class UsedKeyspace {
     this.#default = { name: "default", store };
     this.#keyspaces = keyspaces;
     this.#current = keyspaces?.first ?? this.#default;
+  }
+
+  get name(): string {
+    return this.#current.name;
   }
 
   get store(): CommandStore {
@@ -64,4 +69,19 @@ export class UsedKeyspace {
     if (this.#keyspaces !== undefined) return this.#keyspaces.open(name, signal);
     return { ok: false, code: "no_keyspace", detail: "this store has only the keyspace default" };
   }
+}
+
+const keyRights = ["write", "read", "watch", "writeAll", "readAll", "watchAll"];
+
+/** Rejects a new token whose keys would be in `default`, although the user works in the keyspace `selected()`. */
+export function unnamedKeyspace(
+  { command, values }: DeclaredQuestion,
+  selected: () => string,
+): Failure | null {
+  if (command.name !== "token create" || values["keyspace"] !== undefined) return null;
+  const name = keyRights.some((right) => values[right]) ? selected() : "default";
+  if (name === "default") return null;
+  const advice = `add --keyspace ${name} or --keyspace default`;
+  const detail = `the keyspace ${name} is selected, but a token must name it; ${advice}`;
+  return { ok: false, code: "bad_request", detail };
 }

@@ -1,4 +1,4 @@
-/** Commands say which flags, variables and words do not have the effect that they seem to have. */
+/** Commands say which flags and variables do not have the effect that they seem to have. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -23,11 +23,5 @@ scenario(
     assert.match(both.err, /^kv: KV_TOKEN has no effect beside KV_TOKEN_FILE\n/);
   },
 );
-
-scenario("kv call says which arguments are not sent as they are written", async (scope) => {
-  const { run } = await shell(scope);
-  const { err } = await run("$kv call cart/a add '{a:1}' 12345678901234567890 text 5");
-  assert.match(err, /^kv: \{a:1\} is not valid JSON.*\nkv: [^\n]*\n$/);
-});
 
 test.run();

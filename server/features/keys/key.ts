@@ -153,7 +153,7 @@ const putQuery = {
   lease: optionalField(keyLeaseField, "The key expires with this lease. `X-Lease` is equivalent."),
   expiresAt: optionalField(
     dateField,
-    "The key expires at this date: ISO 8601 with a zone, or milliseconds since 1970. A past date deletes the key. `X-Expires-At` has no effect in a request.",
+    "The key expires at this date: ISO 8601 with a zone, or milliseconds since 1970. A past date deletes the key. A write with `X-Expires-At` is rejected.",
   ),
 };
 
