@@ -79,12 +79,14 @@ scenario("quotes and escapes are a shell's", async () => {
 
 scenario("a warning goes to standard error, so that each line has one answer", async () => {
   const node = cluster().node(1);
-  assert.not.match(await run(node, "put q --told"), "warning");
-  await until("the warning", 5_000, () => node.process.stderr.includes("warning: --told is read"));
+  assert.not.match(await run(node, String.raw`put q a\.b`), "warning");
+  await until("the warning", 5_000, () =>
+    node.process.stderr.includes(String.raw`warning: a\.b is read`),
+  );
 });
 
-scenario("words that begin with a dash are plain words", async () => {
-  await run(cluster().node(1), "put --key --value");
+scenario("words in quotes that begin with a dash are plain words", async () => {
+  await run(cluster().node(1), "put '--key' '--value'");
   assert.is((await cluster().node(2).get("--key")).text, "--value");
 });
 
