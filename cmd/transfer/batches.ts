@@ -15,7 +15,7 @@ import type { RemoteStore } from "../remote/remote-store.ts";
 import { listed, listedMax, type Exported } from "./entry.ts";
 
 /** Maximum bytes of the values in a batch, if it has more than one. */
-const batchBytesMax = 1 << 20;
+export const batchBytesMax = 1 << 20;
 
 /** The cluster did not store a batch, or it is not known whether it did. */
 export class StoreRefused extends Error {
@@ -247,7 +247,7 @@ function plainBatchOf(puts: readonly Exported[]): Uint8Array | null {
 const bodyOf = (items: readonly unknown[], puts: readonly Exported[]): Uint8Array =>
   Buffer.concat([Buffer.from(`${JSON.stringify(items)}\n`), ...puts.map(({ value }) => value)]);
 
-async function inTransaction(
+export async function inTransaction(
   store: Pick<CommandStore, "send">,
   puts: readonly Exported[],
   conditions?: readonly object[],

@@ -1,5 +1,6 @@
 /** Turns the keys of an export into lines with marks (`export-marks.ts`). The newest key is held back, because it may be the last one. */
 
+import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import { lineOf, type Exported } from "./entry.ts";
 import type { ExportMarks } from "./export-marks.ts";
 
@@ -24,8 +25,12 @@ export class ExportLines {
     return line;
   }
 
-  /** Returns the last line. It is empty if the export has no keys. */
+  /** Returns the last line. It is never empty, because an import takes an empty input for the output of a failed command. */
   end(end: End): string {
+    if (this.#held === null) {
+      const marks = { kvExportStart: this.#start, kvExportEnd: { keys: 0, ...end } };
+      return end.indexes === undefined ? "\n" : `${jsonLine(marks)}\n`;
+    }
     return this.#heldLine({ kvExportEnd: { keys: this.count + 1, ...end } });
   }
 

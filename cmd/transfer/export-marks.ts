@@ -1,6 +1,7 @@
 /**
  * The marks by which an import knows that an export is whole. They are fields in the lines of the first and of the last key,
- * so each line has one key. Exports of earlier releases have no marks, and pass.
+ * so each line has one key. An export without keys is a blank line, or a line with only the marks if it has indexes.
+ * Exports of earlier releases have no marks, and pass.
  *
  * A file may have several exports, other lines between them, and any order of lines. It must not have fewer keys than its marks state.
  */
@@ -9,6 +10,7 @@ import * as v from "valibot";
 import { counted } from "../../server/store/format/counted.ts";
 import { InputProblem } from "./entry.ts";
 import type { InputRecord } from "./json-records.ts";
+import type { RecordFields } from "./record-fields.ts";
 
 /** The last line of an export that cannot be completed. It is not JSON, so that no program takes the file for a whole one. */
 export const incompleteLine = "kv export has failed here, and this file is incomplete\n";
@@ -31,6 +33,9 @@ const marksSchema = v.object({
 export type ExportMarks = v.InferOutput<typeof marksSchema>;
 export type ExportedIndex = v.InferOutput<typeof indexSchema>;
 
+export const isMarked = (fields: RecordFields): boolean =>
+  "kvExportStart" in fields || "kvExportEnd" in fields;
+
 export interface MarkOptions {
   /** Whether keys may be missing. */
   readonly isPartial: boolean;
@@ -51,15 +56,18 @@ export class MarkReader {
     this.#options = options;
   }
 
-  /** Returns the record without its marks. Throws an `InputProblem`. */
-  read(record: InputRecord): InputRecord {
-    const isMarked = "kvExportStart" in record.fields || "kvExportEnd" in record.fields;
-    if (isMarked) this.#add(record);
+  /** Returns the record without its marks, or null if it has only marks. Throws an `InputProblem`. */
+  read(record: InputRecord): InputRecord | null {
+    if (!isMarked(record.fields)) return this.#counted(record);
+    this.#add(record);
+    const { kvExportStart: _start, kvExportEnd: _end, ...fields } = record.fields;
+    return Object.keys(fields).length === 0 ? null : this.#counted({ ...record, fields });
+  }
+
+  #counted(record: InputRecord): InputRecord {
     this.#keys++;
     this.#lastKey = record.fields["key"];
-    if (!isMarked) return record;
-    const { kvExportStart: _start, kvExportEnd: _end, ...fields } = record.fields;
-    return { ...record, fields };
+    return record;
   }
 
   #add({ fields, firstLine }: InputRecord): void {

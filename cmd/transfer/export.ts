@@ -7,7 +7,6 @@
 
 import { fstatSync } from "node:fs";
 import { shardOfKey, shardOfSelection } from "../../client/wire/shard-key.ts";
-import { creationCommand } from "../../server/features/indexes/index-text.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import type { Status } from "../../server/store/store.ts";
 import { wholeNumber } from "../../node/config/flag-parsers.ts";
@@ -30,6 +29,7 @@ import {
 } from "../../node/config/endpoints.ts";
 import { subcommand } from "../command-line/subcommand.ts";
 import { failureReason } from "../../server/store/failure.ts";
+import { requireValues } from "./flag-values.ts";
 import { ExportLines } from "./export-lines.ts";
 import { incompleteLine } from "./export-marks.ts";
 import { indexesOf } from "./indexes.ts";
@@ -53,7 +53,9 @@ export const exportCommand = subcommand({
     ...connectionFlags,
   },
   example: "kv export user/ > users.ndjson",
-  async run({ words: [prefix = ""], flags: { after, revision: text, ...flags } }) {
+  async run({ words: [prefix], flags: { after, revision: text, ...flags } }) {
+    if (prefix === "") throw new UsageError("the prefix is empty; omit it to export all keys");
+    requireValues({ after, revision: text });
     const parse = (each: string): number => wholeNumber(0)({ text: each, from: "--revision" });
     const revisions = text?.split(",").map(parse);
     const skipped = {
@@ -64,12 +66,12 @@ export const exportCommand = subcommand({
     let hasKeys = false;
     try {
       return await runExport(
-        prefix,
+        prefix ?? "",
         { after, revisions, skipped, onKeys: () => (hasKeys = true) },
         target,
       );
     } catch (error) {
-      // No output would pass for an export without keys. The file of a continued export lacks its end, and may be continued again.
+      // In a file with several exports, no output would go unnoticed. The file of a continued export lacks its end, and may be continued again.
       const isUsage =
         error instanceof UsageError ||
         (error instanceof StartError && error.exitCode === exitCodes.usage);
@@ -170,17 +172,14 @@ async function runExport(
     indexes: indexes.length > 0 ? indexes : undefined,
     isInconsistent: lacksCut || isMixed || undefined,
   });
-  if (!(await write(process.stdout, end))) process.exit();
+  const isBlank = end === "\n" && process.stdout.isTTY;
+  if (!isBlank && !(await write(process.stdout, end))) process.exit();
   if (isMixed) {
     printStderr(
       "kv: the export is not of one instant, because the nodes keep no history: they are of an older version, or run with --history off; its import needs --accept-loss",
     );
   }
   if (left.length > 0) printStderr(`kv: left out: ${left.join(", ")}; kv backup has all data`);
-  if (lines.count === 0 && indexes.length > 0) {
-    printStderr("kv: left out: indexes, because an export without keys has no line for them:");
-    for (const index of indexes) printStderr(`  ${creationCommand(index)}`);
-  }
   printStderr(`(${counted(lines.count, "key", "keys")})`);
   process.exit(exitCodes.done);
 }

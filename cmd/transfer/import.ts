@@ -25,8 +25,9 @@ import { withDumpDetected, withDumpReported } from "./dump-detection.ts";
 import { mayBeDump } from "./dumps.ts";
 import { EntryReader, type ReaderOptions } from "./entry-reader.ts";
 import { BrokenEnd, InputProblem, lineOf, type EntryNames, type Exported } from "./entry.ts";
+import { requireValues } from "./flag-values.ts";
 import { JobWriter } from "./jobs.ts";
-import { jsonRecords, type InputRecord } from "./json-records.ts";
+import { jsonRecords, type InputRecord, type LineOptions } from "./json-records.ts";
 import type { DataTarget } from "../../node/config/endpoints.ts";
 import { patientStore } from "./patient-store.ts";
 import { PendingCallWriter } from "./pending-calls.ts";
@@ -38,11 +39,11 @@ import { UnfitObjects } from "./unfit-objects.ts";
 import { UnfitQueues } from "./unfit-queues.ts";
 import { incompleteLine, MarkReader } from "./export-marks.ts";
 import { createIndexes } from "./indexes.ts";
-import { Receipts } from "./receipts.ts";
+import { Repeats } from "./repeats.ts";
 import { TargetQueues } from "./target-queues.ts";
 import { importFlags, type ImportFlags } from "./import-command.ts";
 
-export interface RecordOptions {
+export interface RecordOptions extends LineOptions {
   readonly names: EntryNames;
   /** The value of `--format`. */
   readonly format: string | undefined;
@@ -50,7 +51,6 @@ export interface RecordOptions {
   readonly formatOfName?: string | undefined;
   readonly separator: string | undefined;
   readonly columns: readonly string[] | undefined;
-  readonly fromLine: number;
   readonly note: (text: string) => void;
   /** Is called with the reason if a possible dump is read as it is written. */
   readonly noteUndecoded: (text: string) => void;
@@ -130,6 +130,7 @@ export async function runImport(
   const isDry = flags["dry-run"] === true;
   const name = file ?? standardInputName;
   if (name === "") throw new UsageError("the name of the file is empty; name a readable file");
+  requireValues(flags);
   const isStandard = name === standardInputName;
   if (isStandard && file === undefined && process.stdin.isTTY) {
     throw new UsageError("a file is missing; usage: kv import FILE");
@@ -189,7 +190,7 @@ class Pass {
   readonly renames: QueueRenames;
   readonly marks: MarkReader;
   readonly queues: UnfitQueues;
-  readonly receipts = new Receipts();
+  readonly objects: UnfitObjects;
   recordCount = 0;
   readonly #options: RecordOptions;
   readonly #isPartial: boolean;
@@ -201,8 +202,9 @@ class Pass {
     this.reader = new EntryReader(readerOptions(flags, options));
     this.renames = renamesOf(flags);
     this.queues = new UnfitQueues(layout, this.renames);
+    this.objects = new UnfitObjects(layout);
     this.marks = new MarkReader({
-      isPartial: this.#isPartial || options.fromLine > 1,
+      isPartial: this.#isPartial,
       acceptsLoss: flags["accept-loss"] === true,
     });
   }
@@ -211,30 +213,46 @@ class Pass {
   async read(take: (entry: Exported, line: number | null) => Promise<void> | void): Promise<void> {
     for await (const record of this.#records()) {
       this.recordCount++;
-      const entry = this.reader.read(this.marks.read(record));
+      const unmarked = this.marks.read(record);
+      const entry = unmarked && this.reader.read(unmarked);
       if (entry === null) continue;
       const put = this.renames.row(entry);
       this.queues.add(put);
-      this.receipts.add(put);
+      this.objects.add(put);
       await take(put, record.firstLine);
     }
     this.marks.requireWhole();
+    if (this.source.bytesRead === 0 && !this.#isPartial) {
+      const advice = "check the command that wrote it, or add --partial to accept an empty input";
+      throw new InputProblem(null, `is empty; ${advice}`);
+    }
   }
 
   async *#records(): AsyncGenerator<InputRecord> {
     try {
-      yield* recordsOf(this.source, this.#options);
+      const onSkipped = (record: InputRecord): void => void this.marks.read(record);
+      yield* recordsOf(this.source, { ...this.#options, onSkipped });
     } catch (error) {
-      if (!(error instanceof BrokenEnd) || !this.marks.isOpen) throw error;
+      if (!(error instanceof BrokenEnd)) throw error;
+      if (error.line === 1) {
+        const advice = "if it is an export, it is cut in its first line, so export again";
+        throw new InputProblem(null, `has one line, which ${error.message}; ${advice}`);
+      }
+      if (!this.marks.isOpen) throw error;
       if (this.#isPartial) return this.#options.note("the export is cut; its last line is skipped");
-      // A problem without a line has no advice to continue, which would skip the check of the marks.
+      // A problem without a line gets no advice to continue.
       const advice = "export again, or add --partial to import only the whole lines";
       throw new InputProblem(null, `is an export that is cut in its last line; ${advice}`);
     }
   }
 
-  requireFittingQueues(): void {
-    const { problem } = this.queues;
+  /** Why the keys so far do not fit the shards. Null if they fit. */
+  get misfit(): string | null {
+    return this.queues.problem ?? this.objects.problem;
+  }
+
+  requireFit(): void {
+    const problem = this.misfit;
     if (problem !== null) throw new InputProblem(null, `does not fit the shards: ${problem}`);
   }
 }
@@ -249,12 +267,12 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
   renamesOf(flags);
   const store = isDry ? null : (await patientStore(target)).store;
   const layout = store === null ? await layoutForDryRun(target) : store.layout;
-  const objects = new UnfitObjects(layout);
   if (isDry && flags["if-absent"])
     options.note(
       "--dry-run reads no stored keys, so it also prints keys that --if-absent would skip",
     );
-  const queues = store && new TargetQueues(store);
+  const queues = store && new TargetQueues(store, { readsReceipts: !flags.again });
+  const repeats = store && queues && new Repeats(store, queues, flags);
   const keys = store && new BatchWriter(store, layout, { existing: existingOf(flags) });
   const jobs =
     store && keys && queues && new JobWriter(store, keys, { target: queues, wallMs: Date.now });
@@ -264,15 +282,13 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
   const size = sizeOfFile(name);
   const pass = new Pass(input, options, layout);
   const printNotes = (): void => {
-    for (const each of [pass.reader, jobs, keys, objects])
+    for (const each of [pass.reader, jobs, keys, pass.objects])
       for (const note of each?.notes() ?? []) options.note(note);
   };
   /** The steps that need the whole input. They may be repeated. */
   const accept = async (read: Pass): Promise<void> => {
-    if (store === null || queues === null || onlyCalls) return;
-    read.requireFittingQueues();
-    if (!flags.again)
-      await read.receipts.requireFirstTime(store, queues, { isContinued: options.fromLine > 1 });
+    if (store === null || onlyCalls) return;
+    read.requireFit();
     if (flags["skip-indexes"]) return;
     const { prefix } = options.names;
     const indexes = read.marks.indexes.map((each) => ({ ...each, prefix: prefix + each.prefix }));
@@ -283,7 +299,10 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
     const text = (): string =>
       `checking ${progressText(check.recordCount, check.source.bytesRead, size)}`;
     try {
-      await check.read(() => progress.show(text));
+      await check.read(async (put) => {
+        await repeats?.check(put);
+        progress.show(text);
+      });
       await accept(check);
     } catch (error) {
       progress.end();
@@ -299,8 +318,8 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
   const checked: Exported[] = [];
   try {
     await pass.read(async (put, line) => {
-      if (!isDry) pass.requireFittingQueues();
-      objects.add(put);
+      if (!isDry) pass.requireFit();
+      if (size === null) await repeats?.check(put);
       if (line === null) checked.push(put);
       else await writer.add(put, line);
       progress.show(() => progressText(writer.count, pass.source.bytesRead, size ?? 0));
@@ -313,7 +332,8 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
     await keys?.flush();
     // A job or a message of the input may have caused the newer values.
     requireEqualValues(keys);
-    if (store !== null && !onlyCalls) await pass.receipts.store(store);
+    await writer.flush();
+    await repeats?.storeReceiptsOfCalls();
     await writer.finish();
     requireEqualValues(keys);
   } catch (error) {
@@ -328,8 +348,8 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
   keep();
   progress.end();
   printNotes();
-  const { renames, queues: unfit } = pass;
-  if (unfit.problem !== null) options.note(`warning: an import would fail: ${unfit.problem}`);
+  const { renames, misfit } = pass;
+  if (misfit !== null) options.note(`warning: an import would fail: ${misfit}`);
   for (const note of renames.notes()) options.note(note);
   if (renames.unused.length > 0 && options.names.prefix !== "")
     options.note("the names in --rename-queue must include the text of --prefix");
@@ -384,7 +404,6 @@ function recordOptions(flags: ImportFlags, name: string, onUndecoded: () => void
     );
   }
   const separator = flags.separator?.replace(/^(?:tab|\\t)$/, "\t");
-  if (separator?.length === 0) throw new UsageError("--separator is empty; use a character or tab");
   const fromLine = flags["from-line"] ?? "1";
   if (!/^[1-9]\d{0,14}$/.test(fromLine)) {
     throw new UsageError(`--from-line ${fromLine} is not a line number; the first line is 1`);

@@ -30,6 +30,7 @@ import { queueNameProblem } from "../../server/store/format/transaction-json.ts"
 import { renderKey } from "../../server/store/format/terminal-text.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused, type Batches } from "./batches.ts";
+import { JobBatches } from "./job-batches.ts";
 import type { Exported } from "./entry.ts";
 import type { JobStore, QueueContent, TargetQueues } from "./target-queues.ts";
 
@@ -45,6 +46,10 @@ export function jobIn(key: string): JobKey | null {
   const job = jobOfKey(key);
   return job === null || queueNameProblem(job.queue) !== null ? null : job;
 }
+
+/** A plain key may look like that of a job. Exports of older versions have no `dueInMs`. */
+export const hasJobState = ({ dueInMs, value }: Exported): boolean =>
+  dueInMs !== undefined || /^\{.*"attempt":\s*\d/s.test(new TextDecoder().decode(value));
 
 /** The queue whose pause or limit is in this key. Null for all other keys. */
 export function queueOfGate(key: string): string | null {
@@ -123,11 +128,13 @@ interface HeldJob extends JobKey {
 
 /**
  * Stores jobs after all other keys, because a taker deletes a job whose value is missing. If an id is taken in the cluster,
- * neither key of that job or schedule is stored, because a second key would make two jobs of it.
+ * neither key of that job or schedule is stored, because a second key would make two jobs of it. A job that an earlier import
+ * has added is skipped too (`receipts.ts`).
  */
 export class JobWriter implements Batches {
   readonly #store: JobStore;
   readonly #batches: Batches;
+  readonly #jobs: JobBatches;
   readonly #clock: JobClock;
   readonly #wallMs: () => number;
   readonly #target: TargetQueues;
@@ -138,8 +145,8 @@ export class JobWriter implements Batches {
   readonly #sourceTimesMs = new Map<string, number>();
   /** The line about which the cluster is being asked. An import that fails then continues with it. */
   #checkedLine: number | null = null;
-  /** Jobs that the cluster had already, and jobs whose remaining time is not known. */
-  readonly #counts = { kept: 0, untimed: 0 };
+  /** Jobs whose ids are taken, jobs of an earlier import that have ended, and jobs whose remaining time is not known. */
+  readonly #counts = { kept: 0, ended: 0, untimed: 0 };
 
   constructor(
     store: JobStore,
@@ -148,13 +155,14 @@ export class JobWriter implements Batches {
   ) {
     this.#store = store;
     this.#batches = batches;
+    this.#jobs = new JobBatches(store);
     this.#clock = new JobClock(store);
     this.#target = target;
     this.#wallMs = wallMs;
   }
 
   get count(): number {
-    return this.#batches.count;
+    return this.#batches.count + this.#jobs.count;
   }
 
   /** The line of the first job that is not stored yet. */
@@ -191,18 +199,26 @@ export class JobWriter implements Batches {
       await this.#target.requireGroups(queue);
     if (isNewer) await this.#target.requireTurns(queue);
     if (job?.lane !== "") await this.#target.requireOptions(queue);
-    if (job !== null && (await this.#isTaken(job, entry)))
-      this.#keptValueKeys.add(jobValueKey(queue, job.id));
+    const reason = job && (await this.#reasonToSkip(job, entry));
     this.#checkedLine = null;
     if (job === null) return this.#batches.add(entry, line);
     if (entry.dueInMs !== undefined) this.#sourceTimesMs.set(queue, job.dueMs - entry.dueInMs);
+    if (reason !== null) {
+      this.#counts[reason]++;
+      this.#keptValueKeys.add(jobValueKey(queue, job.id));
+      return;
+    }
     // The value is a view of a larger buffer, which must not stay in memory.
     this.#held.push({ ...job, entry: { ...entry, value: Uint8Array.from(entry.value) }, line });
   }
 
-  async #isTaken({ queue, id }: JobKey, { value }: Exported): Promise<boolean> {
-    const taken = await this.#target.takenIdsOf(queue);
-    return taken.has(id) || taken.has(heldIdOf(queue, id, value));
+  async #reasonToSkip(
+    { queue, id }: JobKey,
+    { value }: Exported,
+  ): Promise<"kept" | "ended" | null> {
+    const { taken, imported } = await this.#target.idsOf(queue);
+    if (taken.has(id) || taken.has(heldIdOf(queue, id, value))) return "kept";
+    return imported.has(id) ? "ended" : null;
   }
 
   async flush(): Promise<void> {
@@ -215,7 +231,7 @@ export class JobWriter implements Batches {
       const content = known.get(job.queue) ?? (await this.#target.contentOf(job.queue));
       known.set(job.queue, content);
       const { ids, groupLanes } = content;
-      if (ids.has(job.id) || this.#keptValueKeys.has(jobValueKey(job.queue, job.id))) {
+      if (ids.has(job.id)) {
         this.#counts.kept++;
         continue;
       }
@@ -228,17 +244,25 @@ export class JobWriter implements Batches {
       const waits = lane !== null && lane !== job.lane && groupLanes.has(lane);
       const place = waits ? { lane, dueMs: 0, turn: at } : { dueMs, turn };
       const key = dueKey(job.queue, tokenOf({ ...job, ...place }));
-      await this.#batches.add({ ...job.entry, key }, job.line);
+      const hasReceipt = job.lane !== scheduleLane && hasJobState(job.entry);
+      if (hasReceipt) await this.#jobs.add(job.queue, { ...job.entry, key }, tokenOf(job));
+      else await this.#batches.add({ ...job.entry, key }, job.line);
     }
+    await this.#jobs.flush();
     await this.#batches.flush();
     this.#held = [];
   }
 
   notes(): string[] {
-    const { kept, untimed } = this.#counts;
+    const { kept, ended, untimed } = this.#counts;
     const keeps = `${counted(kept, "job was", "jobs were")} not imported, because the cluster has the same id`;
+    const ran = `${counted(ended, "job was", "jobs were")} skipped, because an earlier import has added the same id; --again adds such jobs`;
     const late = `${counted(untimed, "job", "jobs")} may be due early or late: an older version of kv does not tell its time`;
-    return [...(kept > 0 ? [keeps] : []), ...(untimed > 0 ? [late] : [])];
+    return [
+      ...(kept > 0 ? [keeps] : []),
+      ...(ended > 0 ? [ran] : []),
+      ...(untimed > 0 ? [late] : []),
+    ];
   }
 
   async #dueMsOf({ queue, lane, dueMs, turn, entry }: HeldJob, wallMs: number): Promise<number> {

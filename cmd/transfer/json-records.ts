@@ -7,6 +7,7 @@
 
 import { wranglerEnd } from "./dumps.ts";
 import { atLine, BrokenEnd, InputProblem, keyNameOf, shortened } from "./entry.ts";
+import { isMarked } from "./export-marks.ts";
 import { isObject, parseExactly, type RecordFields } from "./record-fields.ts";
 import { answerRecords, documentRecords, type JsonOptions } from "./json-document.ts";
 
@@ -61,10 +62,17 @@ async function* linesOf(pieces: AsyncIterable<string>): AsyncGenerator<Line> {
   if (rest.trim() !== "") yield { number, text: rest };
 }
 
-/** Lines before `fromLine` are not parsed. */
+export interface LineOptions {
+  readonly fromLine: number;
+  /** Is called for each line before `fromLine`. A line that is not a JSON object has no fields. */
+  readonly onSkipped?: (record: InputRecord) => void;
+}
+
+const exportStart = '{"key":';
+
 export async function* jsonRecords(
   pieces: AsyncIterable<string>,
-  options: JsonOptions & { readonly fromLine: number },
+  options: JsonOptions & LineOptions,
 ): AsyncGenerator<InputRecord> {
   const { names, fromLine } = options;
   const isPlain = options.dumps === "never";
@@ -77,7 +85,11 @@ export async function* jsonRecords(
   // Wrangler prints a line of text after its document.
   const isSingle = second === undefined || second.text === wranglerEnd.trim();
   const objects = isList ? [] : start.map(({ text }) => parseExactly(text)).filter(isObject);
-  const isRecord = (object: RecordFields): boolean => Object.hasOwn(object, keyNameOf(names));
+  const isRecord = (object: RecordFields): boolean =>
+    Object.hasOwn(object, keyNameOf(names)) || isMarked(object);
+  const mayBeExport = exportStart.startsWith(first.text.slice(0, exportStart.length));
+  if (second === undefined && objects.length === 0 && mayBeExport)
+    throw new BrokenEnd(first.number, `is not valid JSON: ${shortened(first.text)}`);
   if (objects.length === 0 || (isSingle && !objects.some(isRecord))) {
     if (fromLine > 1) throw new InputProblem(null, "is one JSON document; omit --from-line");
     for (const [at, fields] of documentRecords(await joined(start, lines), options).entries()) {
@@ -89,7 +101,12 @@ export async function* jsonRecords(
     start.shift() ?? ((await lines.next()).value as Line | undefined);
   try {
     for (let line = await next(); line !== undefined; line = await next()) {
-      if (line.number < fromLine) continue;
+      if (line.number < fromLine) {
+        const object = parseExactly(line.text);
+        const fields = isObject(object) ? object : {};
+        options.onSkipped?.({ fields, firstLine: line.number, lastLine: line.number, isPlain });
+        continue;
+      }
       try {
         yield* recordsIn(line, options);
       } catch (error) {

@@ -11,6 +11,7 @@ import {
   jobOfKey,
   jobToken,
   jobValueKey,
+  partsOfToken,
   tokenOf,
 } from "../../server/state/commands/job-rows.ts";
 import { laneOfGroup, laneOfState } from "../../server/state/jobs/job-groups.ts";
@@ -18,6 +19,8 @@ import { heldIdOf } from "../../server/state/jobs/reused-ids.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
 import { StoreRefused } from "./batches.ts";
+import type { Exported } from "./entry.ts";
+import { receiptPrefix, tokensInReceipt } from "./receipts.ts";
 
 export type JobStore = Pick<CommandStore, "send" | "list"> & {
   readonly layout: ShardLayout | null;
@@ -30,17 +33,25 @@ export interface QueueContent {
   readonly groupLanes: ReadonlySet<string>;
 }
 
+export interface KnownIds {
+  readonly taken: ReadonlySet<string>;
+  /** For each job of an earlier import, the tokens that it had in the inputs. */
+  readonly imported: ReadonlyMap<string, readonly string[]>;
+}
+
 const pageRowsMax = 1_000;
 
 export class TargetQueues {
   readonly #store: JobStore;
-  readonly #takenIds = new Map<string, ReadonlySet<string>>();
+  readonly #readsReceipts: boolean;
+  readonly #knownIds = new Map<string, KnownIds>();
   #hasOptions = false;
   #hasGroups = false;
   #hasSteps = false;
   #hasTurns: boolean | null = null;
 
-  constructor(store: JobStore) {
+  constructor(store: JobStore, { readsReceipts }: { readonly readsReceipts: boolean }) {
+    this.#readsReceipts = readsReceipts;
     this.#store = store;
   }
 
@@ -57,18 +68,21 @@ export class TargetQueues {
   }
 
   /**
-   * The ids that were taken at the first call for this queue. A job moves between a queue and its queue of failed jobs, and may
+   * The ids at the time of the first call for this queue. A job moves between a queue and its queue of failed jobs, and may
    * be remembered after its end. Throws a `StoreRefused`.
    */
-  async takenIdsOf(queue: string): Promise<ReadonlySet<string>> {
-    const known = this.#takenIds.get(queue);
+  async idsOf(queue: string): Promise<KnownIds> {
+    const known = this.#knownIds.get(queue);
     if (known !== undefined) return known;
     const { ids } = await this.contentOf(queue);
+    const imported = new Map<string, string[]>();
+    await this.#readReceipts(queue, imported);
     const origin = queue.replace(/\/failed$/, "");
+    const other = origin === queue ? failedQueue(queue) : origin;
     const valuePrefix = jobValueKey(origin, "");
     try {
-      const other = await this.contentOf(origin === queue ? failedQueue(queue) : origin);
-      for (const id of other.ids) ids.add(id);
+      for (const id of (await this.contentOf(other)).ids) ids.add(id);
+      await this.#readReceipts(other, imported);
       for await (const { key } of this.#rowsBelow(valuePrefix, { keysOnly: true })) {
         if (key.endsWith(".done")) ids.add(key.slice(valuePrefix.length, -".done".length));
       }
@@ -76,8 +90,18 @@ export class TargetQueues {
       // The token may have rights only on the keys of this queue.
       if (!(error instanceof StoreRefused) || error.failure.code !== "forbidden") throw error;
     }
-    this.#takenIds.set(queue, ids);
-    return ids;
+    this.#knownIds.set(queue, { taken: ids, imported });
+    return { taken: ids, imported };
+  }
+
+  async #readReceipts(queue: string, imported: Map<string, string[]>): Promise<void> {
+    if (!this.#readsReceipts) return;
+    for await (const row of this.#rowsBelow(receiptPrefix(queue), { keysOnly: false })) {
+      for (const token of tokensInReceipt(queue, row)) {
+        const id = partsOfToken(token)?.id ?? "";
+        imported.set(id, [...(imported.get(id) ?? []), token]);
+      }
+    }
   }
 
   /** Throws a `StoreRefused` unless the cluster has the feature `job-options`. Without it, workers miss lanes and ignore a pause. */
@@ -139,7 +163,7 @@ export class TargetQueues {
   async *#rowsBelow(
     prefix: string,
     { keysOnly }: { readonly keysOnly: boolean },
-  ): AsyncGenerator<{ readonly key: string; readonly value: Uint8Array }> {
+  ): AsyncGenerator<Exported> {
     let after: string | null = null;
     do {
       const page = await this.#store.list({ prefix, limit: pageRowsMax, keysOnly, after });

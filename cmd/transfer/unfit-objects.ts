@@ -41,15 +41,23 @@ export class UnfitObjects {
     });
   }
 
+  /** Names the objects so far that certainly do not fit. Null if there are none. */
+  get problem(): string | null {
+    const isAny = [...this.#certainKinds].some((kind) => this.#found.has(kind));
+    return isAny ? this.#text("these objects", { isCertain: true }) : null;
+  }
+
   notes(): string[] {
-    return [true, false].flatMap((isCertain) => {
-      const kinds = this.kinds.filter((kind) => kind.isCertain === isCertain);
-      if (kinds[0] === undefined) return [];
-      const keys = listed(kinds.flatMap(({ kind, ids }) => ids.map((id) => `${kind}/${id}`)));
-      const subject = isCertain ? "warning: these objects" : "if these keys are objects, they";
-      const bound = kinds.some(({ hasMore }) => hasMore) ? "at least " : "";
-      return `${subject} cannot get calls, alarms or messages: ${bound}${keys}; ${kinds[0].problem}`;
-    });
+    const text = this.#text("if these keys are objects, they", { isCertain: false });
+    return text === null ? [] : [text];
+  }
+
+  #text(subject: string, { isCertain }: { readonly isCertain: boolean }): string | null {
+    const kinds = this.kinds.filter((kind) => kind.isCertain === isCertain);
+    if (kinds[0] === undefined) return null;
+    const keys = listed(kinds.flatMap(({ kind, ids }) => ids.map((id) => `${kind}/${id}`)));
+    const bound = kinds.some(({ hasMore }) => hasMore) ? "at least " : "";
+    return `${subject} cannot get calls, alarms or messages: ${bound}${keys}; ${kinds[0].problem}`;
   }
 
   add({ key, value }: Pick<Row, "key" | "value">): void {

@@ -8,7 +8,14 @@ import { jobResultKey, jobValueKey, scheduleLane } from "../../server/state/comm
 import { counted } from "../../server/store/format/counted.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
 import { listed, listedMax, type Exported } from "./entry.ts";
-import { fitsLayout, jobIn, partedChildText, queueOfGate, queueOfPage } from "./jobs.ts";
+import {
+  fitsLayout,
+  hasJobState,
+  jobIn,
+  partedChildText,
+  queueOfGate,
+  queueOfPage,
+} from "./jobs.ts";
 import { baseOfQueue, type QueueRenames } from "./queue-renames.ts";
 
 export class UnfitQueues {
@@ -68,7 +75,3 @@ export function partOfQueue(entry: Exported): { queue: string; valueKey: string 
     ? { queue, valueKey: jobResultKey(queue, id) }
     : null;
 }
-
-/** A plain key may look like that of a job. Exports of older versions have no `dueInMs`. */
-const hasJobState = ({ dueInMs, value }: Exported): boolean =>
-  dueInMs !== undefined || /^\{.*"attempt":\s*\d/s.test(new TextDecoder().decode(value));

@@ -143,7 +143,7 @@ for (const form of ["executable", "deno"] as const) {
     const address = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
     const commands: [words: string[], says: string][] = [
       [["put", "k", "v"], "created, revision 2\n"],
-      [["export", "--after", "k"], ""],
+      [["export", "--after", "k"], "\n"],
       // The command that kv runs gets the variable as it was given.
       [["lock", "acquire", "x", "--", "sh", "-c", "echo $HTTP_PROXY"], `${address}\n`],
     ];

@@ -1,5 +1,7 @@
 /** `kv import` into keyspaces with shards: renamed queues, data that does not fit, and deadlines. */
 
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
@@ -141,16 +143,25 @@ scenario("failed jobs whose queue does not fit stop a pipe", async (scope) => {
   assert.is(await imported(scope, jobLines("{fits}/failed")), "0 imported 2 keys\n");
 });
 
-scenario("objects that do not fit are stored and named", async (scope) => {
+scenario("objects that do not fit stop an import", async (scope) => {
+  using kv = client();
   const alarm = recordKey({ kind: "account", id: "{3F}", type: "alarm", name: "a" });
-  const file = [alarm, "account/{3F}", "account/1", "user/1"].map((key) => line(key, {})).join("");
-  assert.match(
-    await imported(scope, file),
-    /^0 imported 4 keys\n.*these objects .*: account\/\{3F\}; .*\n$/,
-  );
+  const linesOf = (...keys: string[]) => keys.map((key) => line(key, {})).join("");
+  const file = linesOf(alarm, "account/{3F}", "account/1", "user/1");
+  const path = join(scope.temporaryDirectory(), "objects");
+  writeFileSync(path, linesOf(...Array.from({ length: 300 }, (_, at) => `account/${at}`)) + file);
+  for (const flags of ["", path])
+    assert.match(
+      await imported(scope, file, flags),
+      /^2 .*these objects .*: account\/\{3F\}; .*nothing was imported\n$/,
+    );
+  assert.is(await kv.keyspace("shop").get("account/1"), undefined);
+  const fitting = file.replaceAll("{3F}", "3F");
+  assert.is(await imported(scope, fitting), "0 imported 4 keys\n");
+  assert.match(await imported(scope, linesOf("user/1"), "--keyspace deep"), /^0 imported 1 key/);
   assert.match(
     await imported(scope, file, "--keyspace deep --dry-run"),
-    /^0 .*account\/1; objects need the shard depth 2.*if these keys .*: user\/1;/s,
+    /^0 .*if these keys .*: user\/1;.*would fail: .*account\/1; objects need the shard depth 2/s,
   );
 });
 

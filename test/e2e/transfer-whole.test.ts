@@ -49,34 +49,96 @@ scenario("an import keeps a newer value and fails, and an equal value passes", a
   assert.match(await run(typed), /^1 .*: new\/a \(value, content type\)\n/s);
 });
 
-scenario("a repeated import adds no finished job, and no message", async (scope) => {
+scenario("a repeated import adds only the jobs that are missing", async (scope) => {
   const { kv, run, keysOf } = setUp(scope);
-  await kv.jobs("once").add("a");
-  await kv.put("show///due.call.00000000000001{show/a}/alarm/x", "");
-  await run("$kv export once/ > jobs; $kv export show/ > calls");
-  assert.match(await run("$kv import jobs --prefix b && $kv import jobs --prefix b"), /^0 /);
-  await must(await kv.jobs("bonce").take(), "the job is due").finish();
-  assert.match(await run("$kv import jobs --prefix b"), /^1 .*queue bonce.*--again/);
-  assert.equal([await keysOf("bonce/job/"), await keysOf("bonce/due/")], [[], []]);
-  assert.is(await run("$kv export bonce/"), "0 (0 keys)\n");
+  await Promise.all(Array.from({ length: 300 }, (_, at) => kv.jobs("once").add(`${at}`)));
+  await run("$kv export once/ > jobs");
+  // An interrupted import has stored all values, but only some states.
+  assert.match(await run("sed 201,300d jobs | $kv import --prefix b --partial"), /^0 /);
+  const jobs = kv.jobs("bonce");
+  await must(await jobs.take(), "the job is due").finish();
+  for (const command of ["$kv import jobs", "cat jobs | $kv import --replace"]) {
+    assert.match(await run(`${command} --prefix b`), /^0 .*1 job was skipped/s);
+    assert.equal([(await jobs.status()).due, (await keysOf("bonce/job/")).length], [299, 299]);
+  }
+  assert.match(await run("$kv export bonce/ > copy"), "(598 keys)");
   assert.match(await run("$kv import jobs --prefix b --again"), /^0 imported 2 keys/);
-  assert.match(await run("$kv import calls && $kv import calls"), /^1 imported 1 .*kind show/s);
 });
 
-scenario("a newer export of a queue adds no finished job", async (scope) => {
+scenario("a newer export of a queue adds only its new jobs", async (scope) => {
   const { kv, run } = setUp(scope);
-  for (const value of ["1", "2"]) await kv.jobs("grown").add(value);
-  assert.match(await run("$kv export grown/ | $kv import --prefix b"), /^0 /);
-  await must(await kv.jobs("bgrown").take(), "the job is due").finish();
-  await kv.jobs("grown").add("3");
-  const newer = "$kv export grown/ > file 2> log; $kv import file --prefix";
-  assert.match(await run(`${newer} b`), /^1 .*had jobs of the queue bgrown.*--again/);
-  assert.is((await kv.jobs("bgrown").status()).due, 1);
-  await kv.put("cgrown/imported/by", "a user");
-  assert.match(await run(`${newer} c`), /^0 /);
-  assert.match(await run(`${newer} b --from-line 2`), /^0 /);
-  assert.match(await run(`${newer} b --again`), /^0 /);
-  assert.is((await kv.jobs("bgrown").status()).due, 3);
+  const [source, target] = [kv.jobs("grown"), kv.jobs("bgrown")];
+  const copy = (flags = "") => run(`$kv export grown/ 2> log | $kv import --prefix b ${flags}`);
+  const retryFirst = async () => must(await source.take(), "the job is due").fail("again");
+  await kv.put("bgrown/imported/by", "a user");
+  await source.add("1", { retry: ["1h"] });
+  await source.add("2", { id: "chosen", retry: ["1h"] });
+  assert.match(await copy(), /^0 /);
+  for (const _ of [1, 2]) await must(await target.take(), "the job is due").finish();
+  // The target forgets the chosen id.
+  await run("$kv delrange bgrown/job/");
+  await retryFirst();
+  await source.add("3");
+  assert.match(await copy(), /^0 imported 2 keys\n.*2 jobs were skipped/);
+  // The program may have added another job with this id.
+  await retryFirst();
+  assert.match(await copy(), /^1 .*queue bgrown with the id .*--if-absent.*--again/);
+  assert.match(await copy("--if-absent"), /^0 imported 0 keys/);
+  assert.equal(await target.count(), { due: 1, later: 0 });
+});
+
+scenario("a newer export of a kind adds no message twice", async (scope) => {
+  const { kv, run, keysOf } = setUp(scope);
+  const addAlarm = async (name: string) => {
+    await kv.put(`show///due.call.00000000000001{show/a}/alarm/${name}`, "{}");
+    await kv.put(`show///{show/a}/alarm/${name}`, "{}");
+  };
+  await addAlarm("x");
+  await run("$kv export show/ > older");
+  await addAlarm("y");
+  await run("$kv export show/ > newer; $kv delrange show/");
+  assert.match(await run("$kv import older"), /^0 imported 2 keys/);
+  await run("$kv delrange show///due; $kv delrange 'show///{'");
+  for (const input of ["older", "newer", "< newer"])
+    assert.match(await run(`$kv import ${input}`), /^1 .*kind show.*--only-calls.*--again/);
+  assert.equal(await keysOf("show/"), ["show///imported"]);
+  assert.match(await run("$kv import older --only-calls"), /^0 imported 1 key/);
+  assert.match(await run("$kv import newer --again"), /^0 imported 4 keys/);
+});
+
+scenario("an empty value of a flag, and an empty prefix, are errors", async (scope) => {
+  const { kv, run } = setUp(scope);
+  await run(`echo '{"key":"unset","value":"1"}' > file`);
+  for (const flag of ["prefix", "key", "value", "columns", "ttl-column", "database"])
+    assert.match(await run(`$kv import file --${flag} ""`), `2 kv: --${flag} is empty`);
+  assert.is(await kv.get("unset"), undefined);
+  for (const words of ['""', '--after ""'])
+    assert.match(await run(`$kv export ${words}`), /^2 kv: .* is empty/);
+  assert.match(await run("$kv import file"), /^0 imported 1 key/);
+});
+
+scenario("an empty input is an error, but an export without keys is not", async (scope) => {
+  const { run } = setUp(scope);
+  for (const command of ["$kv export --wrong 2> log | $kv import", ": > file; $kv import file"])
+    assert.match(await run(command), /^2 kv: .* is empty; .*--partial/);
+  assert.match(await run("$kv import file --partial"), /^0 imported 0 keys/);
+  assert.match(await run("$kv export none/ | $kv import"), /^0 imported 0 keys/);
+  await run("$kv index create keyless/ a; $kv export keyless/ > file");
+  assert.match(await run("$kv import file --prefix 1"), /^0 imported 0 keys/);
+  assert.match(await run("cat file file | $kv import --prefix 2"), /^0 imported 0 keys/);
+  for (const prefix of [1, 2])
+    assert.match(await run(`$kv index create ${prefix}keyless/ a`), /^0 exists/);
+});
+
+scenario("an import that continues at a line checks the end of the export", async (scope) => {
+  const { kv, run } = setUp(scope);
+  for (const key of "abcd") await kv.put(`rest/${key}`, "v");
+  await run("$kv export rest/ > file; sed '2s/}$//' file > damaged");
+  assert.match(await run("head -3 damaged | $kv import"), /^2 .*--from-line 2/);
+  assert.match(await run("head -3 file | $kv import --from-line 2"), /^2 .*lacks its end/);
+  assert.match(await run("sed 3d file | $kv import --from-line 2"), /^2 .*only 3 of the 4/);
+  assert.match(await run("$kv import --from-line 2 < file"), /^0 imported 3 keys/);
+  assert.match(await run("$kv import --from-line 3 < damaged"), /^0 imported 2 keys/);
 });
 
 scenario("a key of a lease expires, and an older export needs a flag", async (scope) => {
@@ -162,6 +224,9 @@ scenario("an export that is cut within a line must be made again", async (scope)
     assert.match(said, /^2 .*export that is cut.*export again.*--partial/);
     assert.not.match(said, "--from-line");
   }
+  // In the key, and in a character.
+  for (const bytes of [3, 12, 26])
+    assert.match(await run(`head -c ${bytes} file | $kv import`), /^2 .*cut in its first line/);
   assert.equal(await keysOf("1half/"), []);
   for (const input of ["2", "< 3"])
     assert.match(await run(`$kv import --partial ${input}`), /^0 imported 2 keys\n.*is cut/);
@@ -188,7 +253,6 @@ scenario("an export has its indexes, and does not omit series or Deno KV", async
   assert.match(await run("$kv export > all"), /^1 kv: .*kv backup.* --skip-series --skip-deno-kv /);
   for (const command of ["$kv import all", "$kv export 2> log | $kv import"])
     assert.match(await run(command), /^2 .*export that has failed.*nothing was imported/);
-  assert.match(await run("$kv export none/ | $kv import"), /^0 imported 0 keys/);
   assert.is(await run("$kv export --after a 2> log >> more; cat more"), "0 ");
   assert.match(await run("$kv export --skip-series --skip-deno-kv > all"), /^0 kv: left out/);
   assert.match(await run("$kv export user/"), /^0 /);

@@ -142,7 +142,7 @@ scenario("a queue keeps all its options, and a second import doubles nothing", a
 
   await to.jobs("{mail}").schedule("leap", { every: "7d" }, "newer");
   // The children have finished, and are not remembered.
-  assert.match((await target.run("$kv import file")).err, "same jobs of the queue {mail}children");
+  assert.match((await target.run("$kv import file --if-absent")).err, /jobs? w\w+ skipped/);
   const again = await target.run("$kv import file --again --replace");
   assert.match(again.err, "13 jobs were not imported");
   const schedules = await Array.fromAsync(to.jobs("{mail}").schedules());
@@ -181,8 +181,8 @@ scenario("an export names the data that it leaves out", async (scope) => {
 
   const odd = `--flat -- "-it's\t" 'a b,c'`;
   assert.is((await run(`$kv index create ${odd}`)).code, 0);
-  const [, words] = /^ {2}kv index create (.*)$/m.exec((await run("$kv export -- -")).err) ?? [];
-  assert.match((await run(`$kv index create ${words}`)).out, /^exists/);
+  await run(`$kv export -- - | $kv import --prefix copy`);
+  assert.match((await run(`$kv index create ${odd.replace("-it", "copy-it")}`)).out, /^exists/);
 });
 
 scenario("an export and an import keep dates, also with shards", async (scope) => {
