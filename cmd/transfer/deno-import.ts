@@ -17,6 +17,7 @@ import { exitCodeOf, exitCodes, StartError, type ExitCode } from "../../node/pro
 import { cleanOnSignal } from "../process/interruption.ts";
 import { printStderr, write } from "../../node/process/output.ts";
 import { DenoFile, type DenoQueued, type DenoRow } from "./deno-file.ts";
+import { receiptOfQueued } from "./receipts.ts";
 import { TransferProgress } from "../remote/transfer-progress.ts";
 import { jsonPost } from "../../client/requests/request-parts.ts";
 
@@ -123,19 +124,27 @@ class DenoImporter {
     }
   }
 
-  /** The id of a queued value makes sure that a repeated import adds it once. */
+  /** A repeated import adds a value once. The idempotency key covers the time until the receipt is stored. */
   async enqueue(queued: readonly DenoQueued[]): Promise<void> {
+    const { kv } = this.#target;
     for (const value of queued) {
+      const { key, contentType } = receiptOfQueued(this.#database, value.id);
+      if ((await this.#explained(kv.get(key))) !== undefined) continue;
       await this.#write(
         { absent: [], sets: [], enqueues: [value] },
         `deno-queue/${this.#database}/${value.id}`,
       );
+      await this.#explained(kv.put(key, "", { contentType }));
     }
   }
 
-  async #write(message: DenoWrite, idempotencyKey?: string): Promise<readonly number[] | null> {
+  #write(message: DenoWrite, idempotencyKey?: string): Promise<readonly number[] | null> {
+    return this.#explained(this.#target.write(denoWriteBytes(message), idempotencyKey));
+  }
+
+  async #explained<T>(request: Promise<T>): Promise<T> {
     try {
-      return await this.#target.write(denoWriteBytes(message), idempotencyKey);
+      return await request;
     } catch (error) {
       if (error instanceof KvError)
         throw this.#stopped(error.message, exitCodeOf(failureOf(error)));
@@ -159,12 +168,12 @@ export async function hasDenoKeys(
 
 /** A Deno KV database of the cluster. */
 class DenoTarget {
-  readonly #kv: Client;
+  readonly kv: Client;
   readonly #path: string;
   readonly #databaseId: string;
 
   constructor(kv: Client, path: string, databaseId: string) {
-    this.#kv = kv;
+    this.kv = kv;
     this.#path = path;
     this.#databaseId = databaseId;
   }
@@ -194,7 +203,7 @@ class DenoTarget {
   ): Promise<readonly number[] | null> {
     const call = this.#call("atomic_write", message);
     const once = idempotencyKey === undefined ? {} : { idempotencyKey };
-    return failedChecksIn((await this.#kv.request(call, once)).bytes);
+    return failedChecksIn((await this.kv.request(call, once)).bytes);
   }
 
   async hasKeys(): Promise<boolean> {
@@ -204,7 +213,7 @@ class DenoTarget {
       field(2, Uint8Array.of(255)),
       field(3, 1),
     ]);
-    const { bytes } = await this.#kv.request(
+    const { bytes } = await this.kv.request(
       this.#call("snapshot_read", messageOf([field(1, range)])),
     );
     return bytesIn(bytes, 1).some((output) => bytesIn(output, 1).length > 0);

@@ -285,7 +285,7 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
     for (const each of [pass.reader, jobs, keys, pass.objects])
       for (const note of each?.notes() ?? []) options.note(note);
   };
-  /** The steps that need the whole input. They may be repeated. */
+  /** The steps that need the whole input. */
   const accept = async (read: Pass): Promise<void> => {
     if (store === null || onlyCalls) return;
     read.requireFit();
@@ -324,7 +324,7 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
       else await writer.add(put, line);
       progress.show(() => progressText(writer.count, pass.source.bytesRead, size ?? 0));
     });
-    await accept(pass);
+    if (size === null) await accept(pass);
     for (const put of checked) {
       await writer.add(put, null);
       progress.show(() => progressText(writer.count, writer.count, checked.length));

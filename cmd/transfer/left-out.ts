@@ -3,6 +3,7 @@
 import type { DataTarget } from "../../node/config/endpoints.ts";
 import { exitCodeOf, exitCodes, StartError } from "../../node/process/exit.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
+import { findDenoData } from "../../server/features/deno/operations.ts";
 import { readSeriesNames } from "../../server/features/series/commands.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { RemoteStore } from "../remote/remote-store.ts";
@@ -25,13 +26,11 @@ interface Selection {
 export async function leftOut(store: RemoteStore, selection: Selection): Promise<string[]> {
   const { target, prefix, has, skipped } = selection;
   const hasSeries = has("series") && (await hasSeriesBelow(store, prefix));
-  const mayHaveDeno =
-    has("deno-kv") &&
-    store.layout === null &&
-    (prefix.startsWith("deno/") || "deno/".startsWith(prefix));
+  const hasDeno =
+    has("deno-kv") && store.layout === null && (await hasDatabaseBelow(store, target, prefix));
   const found = [];
   if (hasSeries && !skipped.series) found.push({ name: "series", flag: "--skip-series" });
-  if (mayHaveDeno && !skipped.denoKv && (await hasDatabaseBelow(target, prefix)))
+  if (hasDeno === true && !skipped.denoKv)
     found.push({ name: "data of Deno KV", flag: "--skip-deno-kv" });
   if (found.length > 0) {
     const names = found.map(({ name }) => name).join(" and ");
@@ -43,7 +42,7 @@ export async function leftOut(store: RemoteStore, selection: Selection): Promise
   }
   return [
     ...(hasSeries ? ["series"] : []),
-    ...(mayHaveDeno ? ["any databases of Deno KV (except their queues)"] : []),
+    ...(hasDeno !== false ? ["any databases of Deno KV (except their queues)"] : []),
     ...(has("tokens") && prefix === ""
       ? ["any tokens, leases, locks and results for idempotency keys"]
       : []),
@@ -55,14 +54,20 @@ async function hasSeriesBelow(store: RemoteStore, prefix: string): Promise<boole
   return found.ok ? found.answer.names.length > 0 : absent(found);
 }
 
-/** A node does not list its databases. So only the one at `/`, or the one that the prefix names, is found. */
-async function hasDatabaseBelow(target: DataTarget, prefix: string): Promise<boolean> {
-  const [, database] = "deno/".startsWith(prefix)
-    ? ["", ""]
-    : (/^deno\/([^/]*)\/?$/.exec(prefix) ?? []);
+/** Null if it is not known. A node of 1.4.0 can only be asked for the database at `/`, or for the database that the prefix names. */
+async function hasDatabaseBelow(
+  store: RemoteStore,
+  target: DataTarget,
+  exported: string,
+): Promise<boolean | null> {
+  const prefix = "deno/".startsWith(exported) ? "deno/" : exported;
+  const [, database] = /^deno\/([\w.-]{0,64})\/?$/.exec(prefix) ?? [];
   if (database === undefined) return false;
-  const found = await hasDenoKeys(target, database);
-  return found.ok ? found.hasKeys : absent(found);
+  const found = await sendOperation(store, findDenoData, { prefix });
+  if (found.ok) return found.answer.exists;
+  if (found.code !== "not_found" && found.code !== "not_implemented") return absent(found);
+  const probed = await hasDenoKeys(target, database);
+  return (probed.ok ? probed.hasKeys : absent(probed)) || null;
 }
 
 /** Data that the token may not read, or that cannot have this name, is no part of the export. Other failures end it. */

@@ -4,6 +4,7 @@
  *
  *   QUEUE/imported/RANDOM    the tokens that some jobs had in the input, one on each line. It is written in the transaction
  *                            that adds these jobs, so a repeated import adds exactly the missing jobs
+ *   deno/NAME/imported/ID    empty. It is written after a queued value of a Deno KV file is added
  *   KIND///imported          empty. It is written before the first pending call of the kind is activated. A call changes other
  *                            keys of the input, so a repeated import cannot know which keys are missing, and is rejected
  *
@@ -13,6 +14,7 @@
 import { Buffer } from "node:buffer";
 import { randomUUID } from "node:crypto";
 import { callsPrefix } from "../../client/objects/call-rows.ts";
+import { denoQueue } from "../../server/state/commands/deno-write.ts";
 import { noBytes } from "../../server/state/commands/row.ts";
 import type { Exported } from "./entry.ts";
 
@@ -34,6 +36,15 @@ export const tokensInReceipt = (queue: string, row: Exported): string[] =>
   isReceipt(row) && !row.key.includes("/", receiptPrefix(queue).length)
     ? Buffer.from(row.value).toString().split("\n")
     : [];
+
+export const receiptOfQueued = (
+  database: string,
+  id: string,
+): Exported & { readonly contentType: string } => ({
+  key: receiptPrefix(denoQueue(database)) + id,
+  value: noBytes,
+  contentType,
+});
 
 export const receiptOfCalls = (kind: string): Exported => ({
   key: `${callsPrefix(kind)}imported`,

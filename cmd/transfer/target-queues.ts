@@ -41,6 +41,9 @@ export interface KnownIds {
 
 const pageRowsMax = 1_000;
 
+const conflict = (detail: string): StoreRefused =>
+  new StoreRefused({ ok: false, code: "conflict", detail, outcome: "not_applied" });
+
 export class TargetQueues {
   readonly #store: JobStore;
   readonly #readsReceipts: boolean;
@@ -110,7 +113,7 @@ export class TargetQueues {
     if (this.#hasOptions) return;
     const has = `the queue ${renderKey(queue)} has a priority, a date, a schedule, a pause or a rate limit`;
     const detail = `${has}, which this cluster would ignore; upgrade all nodes to version 1.1.0 or later first`;
-    throw new StoreRefused({ ok: false, code: "conflict", detail, outcome: "not_applied" });
+    throw conflict(detail);
   }
 
   /** Throws a `StoreRefused` unless the cluster has the feature `job-turns`. */
@@ -118,7 +121,7 @@ export class TargetQueues {
     if (await this.hasTurns(queue)) return;
     const has = `the queue ${renderKey(queue)} has a limit on its concurrency or a schedule`;
     const detail = `${has} that this cluster would misread; upgrade all nodes to version 1.2.0 or later first, without --features-of 1.1.0`;
-    throw new StoreRefused({ ok: false, code: "conflict", detail, outcome: "not_applied" });
+    throw conflict(detail);
   }
 
   /** Throws a `StoreRefused` unless the cluster has the feature `job-groups`. Without it, no worker gets a job that waits in a group. */
@@ -127,7 +130,7 @@ export class TargetQueues {
     if (this.#hasGroups) return;
     const has = `the queue ${renderKey(queue)} has jobs with a group, which this cluster would ignore`;
     const detail = `${has}; upgrade all nodes to version 1.4.0 or later first, without --features-of`;
-    throw new StoreRefused({ ok: false, code: "conflict", detail, outcome: "not_applied" });
+    throw conflict(detail);
   }
 
   /** Throws a `StoreRefused` unless the cluster has the feature `step-records`. Without it, nothing wakes a suspended job. */
@@ -139,7 +142,7 @@ export class TargetQueues {
     if (found.code !== "conflict" && olderNodeText(found) === null) throw new StoreRefused(found);
     const has = `the queue ${renderKey(queue)} has jobs with steps, which this cluster would ignore`;
     const detail = `${has}; upgrade all nodes to version 1.4.0 or later first, without --features-of`;
-    throw new StoreRefused({ ok: false, code: "conflict", detail, outcome: "not_applied" });
+    throw conflict(detail);
   }
 
   /** Whether the cluster has the feature `job-turns`. Throws a `StoreRefused`. */

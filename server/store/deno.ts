@@ -37,6 +37,8 @@ export interface DenoPort {
     database: string,
     ranges: readonly ReadRange[],
   ): Promise<Result<{ readonly ranges: readonly (readonly Row[])[] }>>;
+  /** Whether a database has keys, and `deno/NAME/` begins with `prefix`. The prefix itself begins with `deno/`. */
+  exists(prefix: string): Promise<Result<{ readonly exists: boolean }>>;
   /** Follows the rows of some keys. */
   watch(
     database: string,

@@ -117,6 +117,12 @@ scenario("a database of Deno is imported, and what exists already is kept", asyn
     const { stdout, stderr } = spawnSync(executable, words, { cwd, env, encoding: "utf8" });
     assert.is(stdout, `imported ${count} keys and 1 queued value\n`, stderr);
   }
+  // Another database has no results for the idempotency keys, as if they had expired.
+  const kv = connected(scope);
+  for await (const { key } of kv.list({ prefix: "deno/blog/imported/" }))
+    await kv.put(key.replace("blog", "later"), "");
+  const later = spawnSync(executable, [...words.slice(0, -1), "later"], { cwd, env });
+  assert.equal([later.status, await kv.jobs("deno/later").count()], [0, { due: 0, later: 0 }]);
   assert.is((await db.get(["user", 7])).value, "newer");
   assert.equal((await db.get(["user", 999])).value, { at: 999 });
   assert.is((await db.get(["late"])).value, null);

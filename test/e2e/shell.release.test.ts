@@ -129,7 +129,7 @@ scenario("an export followed by an import gives the same keys", async (scope) =>
   await run(`printf 'a\\0\\377' | $kv put k/bytes; $kv put k/ttl x --ttl 1h --content-type a/b`);
   const before = await run("$kv export >all && cat all");
   const leftOut =
-    "kv: left out: any databases of Deno KV (except their queues), " +
+    "kv: left out: " +
     "any tokens, leases, locks and results for idempotency keys; kv backup has all data\n";
   assert.equal([before.code, before.err], [0, `${leftOut}(1502 keys)\n`]);
   const again = await run("$kv delrange --start a; $kv import all && $kv export k/");

@@ -69,20 +69,20 @@ scenario("a newer export of a queue adds only its new jobs", async (scope) => {
   const { kv, run } = setUp(scope);
   const [source, target] = [kv.jobs("grown"), kv.jobs("bgrown")];
   const copy = (flags = "") => run(`$kv export grown/ 2> log | $kv import --prefix b ${flags}`);
-  const retryFirst = async () => must(await source.take(), "the job is due").fail("again");
+  const failFirst = async () => must(await source.take(), "the job is due").fail("no route");
   await kv.put("bgrown/imported/by", "a user");
-  await source.add("1", { retry: ["1h"] });
-  await source.add("2", { id: "chosen", retry: ["1h"] });
+  await source.add("1", { retry: [] });
+  await source.add("2", { id: "chosen", retry: [] });
   assert.match(await copy(), /^0 /);
   for (const _ of [1, 2]) await must(await target.take(), "the job is due").finish();
   // The target forgets the chosen id.
   await run("$kv delrange bgrown/job/");
-  await retryFirst();
+  await failFirst();
   await source.add("3");
   assert.match(await copy(), /^0 imported 2 keys\n.*2 jobs were skipped/);
   // The program may have added another job with this id.
-  await retryFirst();
-  assert.match(await copy(), /^1 .*queue bgrown with the id .*--if-absent.*--again/);
+  await failFirst();
+  assert.match(await copy(), /^1 .*queue bgrown\/failed with the id chosen.*--if-absent.*--again/);
   assert.match(await copy("--if-absent"), /^0 imported 0 keys/);
   assert.equal(await target.count(), { due: 1, later: 0 });
 });
@@ -249,7 +249,13 @@ scenario("an export has its indexes, and does not omit series or Deno KV", async
   ];
   const body = denoWriteBytes({ absent: [], sets, enqueues: [] });
   const headers = { "content-type": "application/x-protobuf" };
+  await kv.request({ method: "POST", path: "/deno/blog/v2/atomic_write", headers, body });
+  for (const prefix of ["--skip-series", "de", "deno/bl", "deno/blog/"])
+    assert.match(await run(`$kv export ${prefix}`), /^1 .*lack data of Deno KV/s, prefix);
+  for (const prefix of ["deno/bl/", "deno//", "deno/blog/job/"])
+    assert.is(await run(`$kv export ${prefix}`), "0 \n(0 keys)\n");
   await kv.request({ method: "POST", path: "/v2/atomic_write", headers, body });
+  assert.match(await run("$kv export deno//"), /^1 .*lack data of Deno KV/s);
   assert.match(await run("$kv export > all"), /^1 kv: .*kv backup.* --skip-series --skip-deno-kv /);
   for (const command of ["$kv import all", "$kv export 2> log | $kv import"])
     assert.match(await run(command), /^2 .*export that has failed.*nothing was imported/);

@@ -170,7 +170,7 @@ scenario("an export names the data that it leaves out", async (scope) => {
   assert.is((await run("$kv put app/a 1 && $kv series add cpu/web 1")).code, 0);
   assert.match(
     (await run("$kv export --skip-series")).err,
-    /^kv: left out: series, .*Deno KV.*kv backup.*\n\(1 key\)\n$/,
+    /^kv: left out: series, any tokens.*kv backup.*\n\(1 key\)\n$/,
   );
   assert.match((await run("$kv export cpu/ --skip-series")).err, /^kv: left out: series;/);
   assert.match(

@@ -117,6 +117,10 @@ export const denoUntil = (deno: DenoPort, ended: AbortSignal, failure: Failure):
     const answer = await deno.read(database, ranges);
     return ended.aborted ? failure : answer;
   },
+  exists: async (prefix) => {
+    const answer = await deno.exists(prefix);
+    return ended.aborted ? failure : answer;
+  },
   watch: async (database, keys, signal) => {
     const answer = await deno.watch(database, keys, AbortSignal.any([signal, ended]));
     return ended.aborted ? failure : answer;

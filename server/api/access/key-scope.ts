@@ -50,6 +50,7 @@ export const denoOf = (deno: DenoPort, name: string): DenoPort => ({
   writeEach: (database, writes, options) =>
     deno.writeEach(database, writes, scopedTo(name, options)),
   read: (database, ranges) => deno.read(database, ranges),
+  exists: (prefix) => deno.exists(prefix),
   watch: (database, keys, signal) => deno.watch(database, keys, signal),
 });
 

@@ -226,6 +226,7 @@ export const denoNeeds: NeedsOf<DenoPort> = {
   write: writes(onDatabase("write")),
   writeEach: writes(onDatabase("write")),
   read: reads(onDatabase("read")),
+  exists: reads((prefix) => onRange("read")({ prefix })),
   watch: streams(onDatabase("watch")),
 };
 

@@ -27,6 +27,7 @@ import { writeLinked } from "../../replica/requests/batch-chain.ts";
 import { batchTransactionsMax } from "../../state/commands/batch.ts";
 import { ttlMsMax, type Query, type QueryResult } from "../../state/commands/command.ts";
 import { dateMsMax, dateMsMin } from "../../state/commands/dates.ts";
+import { prefixRange } from "../../state/commands/key-range.ts";
 import type { Need } from "../../state/keys/prefetch.ts";
 import { needsOfQuery } from "../../state/needs.ts";
 import type { Row } from "../../state/commands/row.ts";
@@ -161,7 +162,23 @@ export class DenoDatabases implements DenoPort {
       if (wrong !== null) return wrong;
     }
     const prefix = denoPrefix(database);
-    const queries = ranges.map((range) => queryOf(prefix, range));
+    return this.#readNewest(ranges.map((range) => queryOf(prefix, range)));
+  }
+
+  async exists(prefix: string): Promise<Result<{ readonly exists: boolean }>> {
+    const name = prefix.slice("deno/".length);
+    // Without its slash, the name is only the beginning of names.
+    const start = name.endsWith("/")
+      ? denoPrefix(name.slice(0, -1))
+      : denoPrefix(name).slice(0, -1);
+    const first = { limit: 1, reverse: false, after: null, keysOnly: true, bytesMax: Infinity };
+    const found = await this.#readNewest([
+      { type: "list", range: prefixRange(start), groups: null, ...first },
+    ]);
+    return found.ok ? { ok: true, exists: found.ranges.flat().length > 0 } : found;
+  }
+
+  #readNewest(queries: readonly Query[]): Promise<Result<Ranges>> {
     return this.#held(async () => {
       const failure = await this.#base.becomeNewest();
       return failure ?? readRanges(this.#base, queries);

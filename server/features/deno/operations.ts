@@ -8,8 +8,9 @@ import { isBytes } from "../../../client/wire/realms.ts";
 import { otherCluster } from "../../api/access/cluster-guard.ts";
 import type { GateAnswer } from "../../api/access/gate.ts";
 import { idempotencyOf } from "../../api/headers.ts";
+import { jsonKind } from "../../api/operations/answer-kinds.ts";
 import { answerBytesTypes, anyBytesTypes } from "../../api/operations/byte-types.ts";
-import type { Declaration } from "../../api/operations/command.ts";
+import { operation, type Declaration } from "../../api/operations/command.ts";
 import { foreignFailure, mayNameAnyHost } from "../../api/operations/dispatcher.ts";
 import type { HttpOptions } from "../../api/operations/http-options.ts";
 import { answerInKeyspace } from "../../api/operations/keyspace-request.ts";
@@ -181,7 +182,24 @@ function dataOperation(id: string, action: DenoAction, summary: string): HttpOpe
   };
 }
 
+/** It is no part of KV Connect. `kv export` asks it, because an export cannot have the databases. */
+export const findDenoData = operation({
+  id: "denoExists",
+  summary: "Says whether Deno KV databases have keys",
+  route: "GET /v1/deno",
+  query: {
+    prefix: optionalField(
+      v.pipe(v.string(), v.regex(/^deno\/[\w.-]{0,64}\/?$/)),
+      "Only databases whose `deno/NAME/` begins with this text. Default: `deno/`.",
+    ),
+  },
+  unfitForShards: () => noDenoOnShards,
+  answer: jsonKind("Whether any of the databases has a key.", v.object({ exists: v.boolean() })),
+  run: ({ deno }, { prefix = "deno/" }) => deno.exists(prefix),
+});
+
 export const denoDeclarations: readonly Declaration[] = [
+  findDenoData,
   {
     id: "denoMetadata",
     summary: "Opens the Deno KV database without a name",

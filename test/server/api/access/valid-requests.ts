@@ -108,6 +108,7 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   denoRead: { right: { read: ["deno/"] } },
   denoWrite: { right: { write: ["deno/"] } },
   denoWriteBatch: { right: { write: ["deno/"] } },
+  denoExists: { right: { read: ["deno/"] } },
   denoWatch: { right: { watch: ["deno/"] } },
   status: { right: null },
   shardMap: { right: null },
