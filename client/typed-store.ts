@@ -336,9 +336,10 @@ export class TypedStore<T> {
     return { ...optionsAtCall(options), ...this.#within(options), ...place };
   }
 
-  #within({ prefix = "", start, end }: Selection): Selection {
+  #within({ prefix, start, end }: Selection): Selection {
+    const hasPrefix = prefix !== undefined || this.#prefix !== "";
     return {
-      prefix: this.#keyOf(prefix, "prefix"),
+      ...(hasPrefix && { prefix: this.#keyOf(prefix === undefined ? "" : prefix, "prefix") }),
       ...(start !== undefined && { start: this.#keyOf(start, "start") }),
       ...(end !== undefined && { end: this.#keyOf(end, "end") }),
     };

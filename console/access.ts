@@ -22,6 +22,7 @@ export interface OwnToken {
   readonly id: string;
   readonly name: string;
   readonly rights: TokenRights;
+  readonly deletedKeyspaces?: readonly string[];
   readonly expiresMs: number;
   readonly usedMs?: number;
 }
@@ -34,10 +35,15 @@ const rightTexts = (rights: PlainRights, place = ""): string[] =>
   );
 
 /** The rights in a short form, such as `write app/, monitor, read cart/ in shop`. */
-export const shortRights = ({ keyspaces = {}, ...plain }: TokenRights): string =>
+export const shortRights = ({
+  rights: { keyspaces = {}, ...plain },
+  deletedKeyspaces = [],
+}: OwnToken): string =>
   [
     ...rightTexts(plain),
-    ...Object.entries(keyspaces).flatMap(([name, own]) => rightTexts(own, ` in ${name}`)),
+    ...Object.entries(keyspaces).flatMap(([name, own]) =>
+      rightTexts(own, ` in ${name}${deletedKeyspaces.includes(name) ? " (deleted)" : ""}`),
+    ),
   ].join(", ");
 
 /** The rights that the node has told last. */
@@ -146,14 +152,15 @@ function askForToken(): Promise<boolean> {
 }
 
 /** Shows what the token may do, and forgets it if the person wants that. */
-export function showToken({ name, rights, expiresMs }: OwnToken): void {
+export function showToken(token: OwnToken): void {
+  const { name, expiresMs } = token;
   const leave = (): void => {
     setToken("");
     location.reload();
   };
   openDialog(
     name,
-    h("p", `${shortRights(rights)}, until ${momentText(expiresMs)}`),
+    h("p", `${shortRights(token)}, until ${momentText(expiresMs)}`),
     h(
       "form.actions",
       { method: "dialog" },

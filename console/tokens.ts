@@ -56,7 +56,7 @@ export function tokensView(view: OpenView): View {
     token.id,
     h("span.name.short", token.name),
     h("code", token.id),
-    nameCell(shortRights(token.rights)),
+    nameCell(shortRights(token)),
     momentText(token.expiresMs),
     token.usedMs ? momentText(token.usedMs) : "",
     () => view.button("Revoke…", `${token.name} ${token.id}`, () => revoke(token, view.signal)),
@@ -108,15 +108,17 @@ function tokenForm(view: OpenView): readonly [HTMLElement, (isFirst: boolean) =>
   const name = textField("Name", { placeholder: "shop", required: true });
   const rights = ["read", "write", "watch", ...wholeRights].map((each) => h("option", each));
   const right = h("select", { "aria-label": "Right" }, ...rights);
-  const prefix = textField("Prefix", { placeholder: "all keys, or app/" });
+  const prefix = textField("Prefix", { placeholder: "app/", required: true });
+  const allKeys = h("input", { type: "checkbox", "aria-label": "All keys" });
   const keyspace = textField("Keyspace", { placeholder: "default" });
   const ttl = textField("Expires after", { placeholder: "3650d, or 90d, 1h" });
   const button = h("button", "Make");
   const isWhole = (): boolean => wholeRights.includes(right.value);
   const choose = (): void => {
-    prefix.disabled = keyspace.disabled = isWhole();
+    allKeys.disabled = keyspace.disabled = isWhole();
+    prefix.disabled = isWhole() || allKeys.checked;
   };
-  right.addEventListener("change", choose);
+  for (const field of [right, allKeys]) field.addEventListener("change", choose);
   const setFirst = (isFirst: boolean): void => {
     if (right.disabled === isFirst) return;
     right.disabled = isFirst;
@@ -126,7 +128,7 @@ function tokenForm(view: OpenView): readonly [HTMLElement, (isFirst: boolean) =>
   };
 
   const make = async (): Promise<null> => {
-    const granted = { [right.value]: isWhole() || [prefix.value] };
+    const granted = { [right.value]: isWhole() || allKeys.checked || [prefix.value] };
     const isOfDefault = isWhole() || ["", "default"].includes(keyspace.value);
     const { id, text, sha256 } = newToken();
     const body = {
@@ -158,6 +160,6 @@ function tokenForm(view: OpenView): readonly [HTMLElement, (isFirst: boolean) =>
     event.preventDefault();
     void view.act(button, "the token", make);
   };
-  const fields = [name, right, prefix, keyspace, ttl].map(labelled);
+  const fields = [name, right, prefix, allKeys, keyspace, ttl].map(labelled);
   return [h("form.tools", { submit }, ...fields, button), setFirst];
 }

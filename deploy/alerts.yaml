@@ -238,7 +238,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Every program on the network can change the data of {{ $labels.job }}
+          summary: The cluster {{ $labels.job }} has no valid token, so it rejects every client or admits every program
           description: Make a token, or start the nodes with --open.
 
       - alert: KvNoBackupRoom

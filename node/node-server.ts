@@ -183,6 +183,7 @@ export class NodeServer {
         identityOf: (peer) => this.#peers.transport.identityOf(peer),
         keyspaces: () => this.shards.keyspaces,
         hasKeyspace: (name) => this.shards.catalog.table.find(name) !== null,
+        lastFormerToken: (name) => this.shards.catalog.table.lastFormerToken(name),
       },
       offer: {
         clock: this.clock,

@@ -73,6 +73,11 @@ export class Endpoints {
   /** Throws a `TypeError` if an endpoint is neither `HOST:PORT` nor a URL of only that. */
   constructor(endpoints: string | readonly string[], options: EndpointsOptions) {
     const given: unknown = endpoints;
+    const isText = (each: unknown): boolean => typeof each === "string";
+    if (given !== undefined && ![given].flat().every(isText))
+      throw new TypeError(
+        'the first argument must be "HOST:PORT" or an array of such texts; options belong in the second argument',
+      );
     // An environment variable that is not set gives undefined.
     if (given === undefined || endpoints.length === 0)
       throw new TypeError("there is no endpoint; give at least one HOST:PORT");

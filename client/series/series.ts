@@ -144,7 +144,7 @@ export class Series {
       "the selection of series.delete",
       choice,
     );
-    if (!deletesAll(all, Boolean(prefix))) return send({ prefix });
+    if (!deletesAll({ all, prefix }, "a `prefix`")) return send({ prefix });
     return send({ all: "true" }).catch((error: unknown) => {
       // A node of 1.4.0 does not know `all`.
       if (KvError.is(error, "bad_request") && error.field === "all") return send({ prefix: "" });

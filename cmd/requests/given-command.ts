@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import type { Failure } from "../../server/store/failure.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { valueBytesMax } from "../../server/state/commands/row.ts";
-import { parseJson } from "../../server/store/format/json-fields.ts";
+import { parseRequestJson } from "../../server/store/format/request-json.ts";
 import { requestedTransactionOf } from "../../server/api/operations/requested-transaction.ts";
 import type { DeclaredQuestion } from "../../repl/parse/declared-words.ts";
 import type { GivenFlags } from "../../repl/parse/word-arguments.ts";
@@ -103,7 +103,7 @@ async function transactionCommand(
   const shown = isJson ? "the argument" : source === standardInputName ? "standard input" : source;
   if (bytes.length === 0)
     throw new UsageError(`${shown} is empty; it must contain a transaction as JSON`);
-  const json = parseJson(bytes);
+  const json = parseRequestJson(bytes);
   const wrong = ({ detail }: Failure) => new UsageError(detail.replace("the body", shown));
   if (!json.ok) throw wrong(json);
   const read = requestedTransactionOf(json.value);

@@ -65,6 +65,9 @@ const variables: readonly string[] = [
 const serviceVariable =
   /_(?:SERVICE_(?:HOST|PORT)(?:_\w+)?|PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_\w+)?)?)$/;
 
+/** Scripts often use these names for values of their own, so they never stop a command or a node. */
+export const scriptVariables: readonly string[] = ["KV_FILE", "KV_PREFIX", "KV_TOKENS", "KV_TTL"];
+
 /** The variables that begin with `KV_` but have no meaning for kv. */
 export const unknownNames = (environment: Environment): string[] =>
   Object.keys(environment).filter(
@@ -97,7 +100,7 @@ export function rejectMisspellings(
   { among = variables, except = [] }: { among?: readonly string[]; except?: readonly string[] },
 ): void {
   for (const name of unknownNames(environment)) {
-    const meant = except.includes(name) ? null : nearestTo(name);
+    const meant = except.includes(name) || scriptVariables.includes(name) ? null : nearestTo(name);
     if (meant !== null && among.includes(meant))
       throw new UsageError(`unknown variable ${name}; did you mean ${meant}? Correct or unset it`);
   }

@@ -194,6 +194,3 @@ export type AtomicOperation = Extract<
 /** Follows "`end`" in an error. An empty bound is usually a variable that is not set, so an exchange would select other keys. */
 export const backwardsProblem = (end: string | undefined): string =>
   end === "" ? "is empty; set it, or leave it out" : "is before `start`; exchange them";
-
-/** Follows "`start`" in the error of a deletion. */
-export const emptyStartProblem = "is empty; set it, or leave it out to delete from the first key";

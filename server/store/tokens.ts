@@ -17,7 +17,10 @@ import {
 } from "./field.ts";
 import type { Abortable } from "./options.ts";
 
-const prefixes = optionalField(frozenList(v.string()), "The beginnings of keys.");
+const prefixes = optionalField(
+  frozenList(v.string()),
+  "The beginnings of keys. An empty one stands for all keys.",
+);
 
 /** The rights in one keyspace. */
 export const keyRightsJson = namedObject("KeyRights", {
@@ -29,7 +32,7 @@ export type KeyRights = ValueOf<typeof keyRightsJson>;
 
 /**
  * What a token allows. Each list has key prefixes, and the empty prefix means all keys. `write` includes `read`, and
- * `read` includes `watch`. The JSON of requests and of stored tokens has this form too.
+ * `read` includes `watch`. The JSON of responses and of stored tokens has this form too.
  */
 export const rightsJson = namedObject("Rights", {
   /** To watch keys, values included. */
@@ -50,6 +53,22 @@ export const rightsJson = namedObject("Rights", {
   admin: optionalField(v.boolean(), "To do everything."),
 });
 export type Rights = ValueOf<typeof rightsJson>;
+
+const granted = optionalField(
+  v.union([frozenList(v.string()), v.literal(true)]),
+  "The beginnings of keys, which must not be empty, or `true` for all keys.",
+);
+const newKeyRights = { watch: granted, read: granted, write: granted };
+
+/** The rights in a request for a token. */
+export const newRightsJson = namedObject("NewRights", {
+  ...rightsJson.entries,
+  ...newKeyRights,
+  keyspaces: optionalField(
+    v.record(v.string(), namedObject("NewKeyRights", newKeyRights)),
+    "The rights in other keyspaces than `default`, by their names.",
+  ),
+});
 
 /** Methods fail with `not_found` if there is no such token. */
 export interface TokenPort {
@@ -79,6 +98,10 @@ export const tokenJson = namedObject("Token", {
   id: documented(v.string(), "The public part of the token: 12 hex digits."),
   name: v.string(),
   rights: rightsJson,
+  deletedKeyspaces: optionalField(
+    frozenList(v.string()),
+    "The keyspaces of `rights` that were deleted. The token has no rights in a new keyspace of such a name.",
+  ),
   madeMs: natural,
   expiresMs: natural,
   usedMs: optionalField(natural, "When this node last accepted the token."),

@@ -140,7 +140,7 @@ scenario(
     assert.is(await startWith([]), 404);
     await node.stop();
     assert.is(await startWith([...onNetwork, "--open"]), 404);
-    const short = { name: "short", rights: { read: [""] }, ttl: "1s" };
+    const short = { name: "short", rights: { read: true }, ttl: "1s" };
     await until("the first token", 10_000, async () => {
       const body = JSON.stringify(short);
       const json = { headers: { "content-type": "application/json" }, body };

@@ -1,11 +1,16 @@
 /** Commands reach nodes over HTTPS with the certificates of `kv cert`. */
 
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import type { IncomingMessage } from "node:http";
+import { get } from "node:https";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { createdCertificates, runKv, tlsForms } from "./https-scene.ts";
 import { scenario } from "./scope.ts";
-import { startSecure } from "./secure-cluster.ts";
+import { startSecure, storeCertificate } from "./secure-cluster.ts";
 
 scenario(
   "commands reach nodes over HTTPS, and say what is wrong with a certificate",
@@ -29,5 +34,19 @@ scenario(
     assert.match(await runKv(scope, bench), /"count":[1-9]/);
   },
 );
+
+scenario("a node accepts an absolute https target on its TLS port", async (scope) => {
+  const tls = storeCertificate(scope);
+  const { cluster, endpoints } = await startSecure(scope, tls, ["executable"]);
+  await cluster.node(1).mustPut("k", "v");
+  const [origin = ""] = endpoints;
+  const options = {
+    path: `${origin}/v1/kv/k`,
+    ca: readFileSync(join(tls, "ca.pem")),
+    agent: false,
+  };
+  const [response] = (await once(get(origin, options), "response")) as [IncomingMessage];
+  assert.equal([response.statusCode, await text(response)], [200, "v"]);
+});
 
 test.run();

@@ -160,7 +160,7 @@ scenario(
     };
     const admin = (await make("admin", { admin: true })).json()["token"] as string;
     source.token = admin;
-    const made = await make("far", { read: [""] });
+    const made = await make("far", { read: true });
     const standby = await farNode(scope, ["--follow", endpoints.join()]);
     const trust = { KV_CA_FILE: join(tls, "ca.pem") };
     standby.environment = trust;

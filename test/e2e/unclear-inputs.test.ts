@@ -54,6 +54,10 @@ scenario("a node deletes all keys only if the request says all", async (scope) =
     "?all=",
     "?all=true&end=z",
     "?start=&end=z",
+    "?prefix=&end=z",
+    "?prefix=&start=a",
+    "?prefix=&start=&end=z",
+    "?prefix=o&start=",
     "/:",
   ])
     assert.is(await send(`DELETE /v1/kv${query}`), 400, query);
@@ -61,13 +65,18 @@ scenario("a node deletes all keys only if the request says all", async (scope) =
     { prefix: "" },
     { startBase64: "" },
     { start: "", end: "z" },
+    { prefix: "", end: "z" },
+    { prefixBase64: "", start: "a" },
     { all: true, prefix: "o" },
   ])
     assert.is(await send("POST /v1/txn", deletion(bounds)), 400);
   assert.is(await kv.count(), 1);
   for (const [request, body] of [
     ["DELETE /v1/kv?all=true"],
-    ["DELETE /v1/kv?prefix=&end=z"],
+    ["DELETE /v1/kv?end=z"],
+    ["DELETE /v1/kv?start=a"],
+    ["DELETE /v1/kv?prefix=&start=a&end=z"],
+    ["POST /v1/txn", deletion({ prefix: "", start: "a", end: "z" })],
     ["DELETE /v1/kv/:?all=true"],
     ["POST /v1/txn", deletion({ all: true })],
   ] as const) {
@@ -79,7 +88,8 @@ scenario("a node deletes all keys only if the request says all", async (scope) =
 scenario("all series are deleted only if the request says all", async (scope) => {
   const { kv, run } = await scene(scope);
   await run("$kv series add a 1");
-  assert.is(await send("DELETE /v1/series?prefix="), 400);
+  for (const query of ["prefix=", "name=", "prefix=&name=a", "prefix=&end=z"])
+    assert.is(await send(`DELETE /v1/series?${query}`), 400, query);
   assert.is((await kvErrorOf(kv.series.delete({ prefix: "" }))).field, "prefix");
   assert.is((await kv.series.delete({ all: true })).deleted, 1);
 });
@@ -90,14 +100,22 @@ scenario(
     const { kv } = await scene(scope);
     const [whole, part] = [kv.typed(text), kv.typed(text, "old")];
     for (const store of [kv, whole] as Pick<Client, "deleteRange">[]) {
-      for (const selection of [{ prefix: "" }, { start: "" }, { all: true, prefix: "o" }])
+      for (const selection of [
+        { prefix: "" },
+        { start: "" },
+        { prefix: "", end: "z" },
+        { all: true, prefix: "o" },
+      ])
         assert.is((await kvErrorOf(store.deleteRange(selection))).outcome, "not_applied");
     }
     assert.throws(() => whole.txn().do({ op: "deleteRange", prefix: "" }), /all: true/);
     const clearing = (store: typeof whole) => [
       () => store.deleteRange(),
       () => store.deleteRange({ all: true }),
+      () => store.deleteRange({ all: true, prefix: "" }),
+      () => store.deleteRange({ end: "z" }),
       () => store.txn().do({ op: "deleteRange", all: true }).commit(),
+      () => store.txn().do({ op: "deleteRange", end: "z" }).commit(),
     ];
     for (const [calls, left] of [
       [[...clearing(part), () => part.deleteRange({ prefix: "" })], ["\u0001"]],
@@ -115,6 +133,7 @@ scenario(
 scenario("commands reject an empty prefix, and words with two meanings", async (scope) => {
   const { kv, run, refuses } = await scene(scope);
   await refuses('$kv delrange ""', /the prefix is empty.*--all/);
+  await refuses('$kv delrange "" --end z', /the prefix is empty/);
   await refuses('$kv delrange --start ""', /not a valid --start/);
   await refuses("$kv delrange o --all", /cannot be combined/);
   await refuses('$kv token create shop --write ""', /--write-all/);
@@ -158,6 +177,31 @@ scenario("a misspelled variable stops a command, and a foreign one does not", as
   assert.match((await run("KV_KEY_FILE=k $kv backup b")).err, "is not encrypted");
 });
 
+scenario("a script may have variables of its own", async (scope) => {
+  const { kv, run, refuses } = await scene(scope);
+  await refuses("KV_ENDPOINT=a:1 $kv delrange o", /did you mean KV_ENDPOINTS/);
+  await refuses("KV_TOKENFILE=t $kv delrange o", /did you mean KV_TOKEN_FILE/);
+  await refuses("KV_LIMIT=5 $kv delrange o", /does not read KV_LIMIT/);
+  assert.is((await run('export KV_END=p; $kv count --start "$KV_END"')).out, "0\n");
+  await refuses(`echo '{"key":"a","value":"1"}' >1; KV_DRY_RUN=1 $kv import 1`, /--dry-run/);
+  const own = "export KV_PREFIX=app/ KV_FILE=dump KV_TOKENS=3 KV_TTL=1h";
+  const lines = [
+    '$kv put "${KV_PREFIX}a" 1 --ttl "$KV_TTL"',
+    '$kv list "$KV_PREFIX"',
+    '$kv export "$KV_PREFIX" >"$KV_FILE"',
+    '$kv delrange "$KV_PREFIX"',
+    '$kv import "$KV_FILE"',
+    "$kv put b 1",
+  ];
+  const { code, err } = await run([own, ...lines].join(" && "));
+  assert.is(code, 0, err);
+  assert.equal(err.match(/KV_\w+ has no effect/g), [
+    "KV_PREFIX has no effect",
+    "KV_TTL has no effect",
+  ]);
+  assert.equal(await kv.keys().toArray(), ["app/a", "b", "old"]);
+});
+
 scenario("a write with a header that looks like a date or a key is rejected", async () => {
   const key = { "X-Idempotency-Key": "k" };
   assert.is(await send("PUT /v1/kv/h", "1", { "X-Expires-At": "1" }), 400);
@@ -180,6 +224,11 @@ scenario("an increment with an unknown outcome names the key for its retry", asy
   assert.is(code, 3);
   const [flag] = /--idempotency-key [\w~]+/.exec(err) ?? [err];
   assert.is((await run(`$kv incr old ${flag} && $kv get old`)).out, "2\n2");
+});
+
+scenario("connect says where the endpoints belong", async () => {
+  for (const given of [{ endpoints: [address()] }, null, 8001, [8001]])
+    assert.throws(() => connect(given as never), /first argument.*HOST:PORT/);
 });
 
 scenario("--write-all makes a token for the whole keyspace", async (scope) => {

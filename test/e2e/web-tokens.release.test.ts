@@ -167,6 +167,8 @@ forEachEntrance(({ scenario, cluster, opened }) => {
     const page = await loggedIn(scope, "#tokens");
     await page.getByLabel("Name").fill("twice");
     await page.getByLabel("Expires after").fill("1h");
+    assert.is(await page.locator('input[aria-label="Prefix"]:invalid').count(), 1);
+    await page.getByRole("checkbox", { name: "All keys" }).check();
     await button(page, "Make").dblclick();
     const [, id = ""] = (await page.locator(".note code").innerText()).split("_");
     await tableRow(page, new RegExp(`^twice ${id} read all keys .* \\d+:\\d\\d`)).waitFor();
@@ -190,6 +192,7 @@ forEachEntrance(({ scenario, cluster, opened }) => {
       await route.abort();
     });
     await page.getByLabel("Name").fill("unheard");
+    await page.getByRole("textbox", { name: "Prefix" }).fill("app/");
     await button(page, "Make").click();
     const headers = { authorization: `Bearer ${await page.locator(".note code").innerText()}` };
     assert.is((await cluster().node(1).ask("GET", "/v1/kv/app/a", { headers })).text, "app/a");

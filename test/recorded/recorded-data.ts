@@ -18,7 +18,6 @@
 
 import { createHash } from "node:crypto";
 import * as assert from "uvu/assert";
-import type { Rights } from "../../server/store/tokens.ts";
 import { formationMs } from "../e2e/cluster.ts";
 import { ScopedConnection, type HttpQuestion, type ReceivedAnswer } from "../e2e/http.ts";
 import type { Scope } from "../e2e/scope.ts";
@@ -33,11 +32,11 @@ const fillConnections = 20;
 
 const rightsOfTokens = {
   admin: { admin: true },
-  writer: { write: [""] },
-  reader: { read: [""] },
+  writer: { write: true },
+  reader: { read: true },
   other: { write: ["other/"] },
   monitor: { monitor: true },
-  watcher: { watch: [""] },
+  watcher: { watch: true },
 };
 const tokenNames = Object.keys(rightsOfTokens);
 const tokenIdOf = (name: string): string => `aaaaaaaaaaa${tokenNames.indexOf(name)}`;
@@ -93,7 +92,7 @@ export abstract class RecordedData {
   /** The target that is sent for that of a case. */
   abstract targetOf(target: string): string;
   /** The rights that allow in the recorded data what `rights` allows in `default`. */
-  protected abstract rightsOf(rights: Rights): Rights;
+  protected abstract rightsOf(rights: object): object;
   protected abstract appliedIndex(): Promise<number>;
 
   /** Call it before the first case. */

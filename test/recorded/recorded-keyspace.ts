@@ -8,7 +8,6 @@ import * as assert from "uvu/assert";
 import { tokenQueue } from "../../server/api/access/token-table.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
 import { must } from "../../server/base/assert.ts";
-import type { Rights } from "../../server/store/tokens.ts";
 import { askPort, type HttpQuestion } from "../e2e/http.ts";
 import { shared, type Scope } from "../e2e/scope.ts";
 import { keyspaceNodes, type KeyspaceNodes } from "../node/shards/keyspace-nodes.ts";
@@ -68,8 +67,10 @@ class RecordedKeyspace extends RecordedData {
       await store.transact(transactionOf([], { op: "leave", key: tokenQueue(id), token }));
   }
 
-  protected rightsOf(rights: Rights): Rights {
-    return rights.admin || rights.monitor ? rights : { keyspaces: { [this.#name]: rights } };
+  protected rightsOf(rights: object): object {
+    return "admin" in rights || "monitor" in rights
+      ? rights
+      : { keyspaces: { [this.#name]: rights } };
   }
 
   protected async appliedIndex(): Promise<number> {

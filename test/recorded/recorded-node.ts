@@ -1,6 +1,5 @@
 /** One node of the executable, whose keyspace `default` has the data of a transcript. */
 
-import type { Rights } from "../../server/store/tokens.ts";
 import { Cluster, type ClusterNode, formationMs } from "../e2e/cluster.ts";
 import type { HttpQuestion } from "../e2e/http.ts";
 import { freePorts } from "../e2e/ports.ts";
@@ -51,7 +50,7 @@ export class RecordedNode extends RecordedData {
     return target;
   }
 
-  protected rightsOf(rights: Rights): Rights {
+  protected rightsOf(rights: object): object {
     return rights;
   }
 

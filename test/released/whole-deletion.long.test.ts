@@ -1,13 +1,14 @@
-/** The client and the command delete everything also through nodes of 1.4.0, which do not know `all`. */
+/** The client and the command delete and allow everything also through nodes of 1.4.0, which do not know `all`. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { connect } from "../../client/client.ts";
+import { connect, text } from "../../client/client.ts";
+import { Cluster } from "../e2e/cluster.ts";
 import { lastRelease } from "../e2e/executable.ts";
 import { scenario } from "../e2e/scope.ts";
 import { scripts } from "../e2e/shell-scripts.ts";
 import { skipped } from "../harness/skipped.ts";
-import { startReleased } from "./upgrade.ts";
+import { prepareReleased, startReleased } from "./upgrade.ts";
 
 scenario("all keys and all series are deleted through released nodes", async (scope) => {
   const released = await startReleased(scope, lastRelease);
@@ -27,6 +28,31 @@ scenario("all keys and all series are deleted through released nodes", async (sc
   }
   await run("$kv series add a 1");
   assert.is((await kv.series.delete({ all: true })).deleted, 1);
+  const made = await run("$kv token create shop --write-all --read a/ --ttl 1h --out shop");
+  assert.match(made.err, "write all keys, read a/");
+});
+
+scenario("a typed store of the released client deletes a range", async (scope) => {
+  const released = await prepareReleased(scope, lastRelease);
+  if (released === null) return skipped("the history here does not have the last release");
+  const { httpPort } = (await Cluster.start(scope, { size: 1 })).node(1);
+  const kv = (released.modules[0]?.connect as typeof connect)(`127.0.0.1:${httpPort}`);
+  scope.onEnd(() => kv.close());
+  const range = { start: "a", end: "c" };
+  for (const clear of [
+    () => kv.deleteRange({ end: "c" }),
+    () => kv.typed(text).deleteRange(range),
+    () =>
+      kv
+        .typed(text)
+        .txn()
+        .do({ op: "deleteRange", ...range })
+        .commit(),
+  ]) {
+    for (const key of ["b", "c"]) await kv.put(key, "1");
+    await clear();
+    assert.is(await kv.count(), 1);
+  }
 });
 
 test.run();

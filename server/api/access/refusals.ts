@@ -1,7 +1,7 @@
 /** Why requests are rejected, as clients see it. */
 
 import type { Failure } from "../../store/failure.ts";
-import type { Need } from "./rights.ts";
+import type { Need, RightKind } from "./rights.ts";
 
 const unauthorized = (detail: string): Failure => ({ ok: false, code: "unauthorized", detail });
 
@@ -9,7 +9,7 @@ export const noToken = unauthorized(
   "this cluster asks for a token; send `Authorization: Bearer TOKEN`",
 );
 export const noFirstToken = unauthorized(
-  "this cluster asks for a token, and has none yet; make the first one on a node's machine: " +
+  "this cluster asks for a token, and has no valid token; make one on a node's machine: " +
     "kv token create NAME --admin --secret-file FILE, with the secret of the nodes, or else the file owner-secret in the node's directory",
 );
 
@@ -48,6 +48,12 @@ export const tooManyUnknown: Failure = {
 export function forbidden(name: string, need: Need, keyspace?: string): Failure {
   const isOfKeys = keyspace !== undefined && ("action" in need || need.kind === "anyWrite");
   const detail = `token "${name}" may not ${textOf(need)}${isOfKeys ? ` in the keyspace ${keyspace}` : ""}`;
+  return { ok: false, code: "forbidden", detail };
+}
+
+export function withoutKind(name: string, kind: RightKind, keyspace: string): Failure {
+  const where = kind === "admin" ? "" : ` on some prefix in the keyspace ${keyspace}`;
+  const detail = `token "${name}" may not do this; it needs \`${kind}\`${where}`;
   return { ok: false, code: "forbidden", detail };
 }
 

@@ -72,6 +72,14 @@ export function allows(rights: KeyspaceRights, need: Need): boolean {
   }
 }
 
+/** A right without its keys: `read` and `write` mean that action on any key. */
+export type RightKind = "read" | "write" | "admin";
+
+/** False if the rights allow no request that needs a right of this kind, whichever keys it names. */
+export const hasKind = (rights: KeyspaceRights, kind: RightKind): boolean =>
+  rights.admin === true ||
+  (kind !== "admin" && (rights.mayReport === true || isGranted(rights, kind, () => true)));
+
 /** Whether a prefix that is granted for `action`, or for one that includes it, passes the test. */
 function isGranted(
   { watch = [], read = [], write = [], backup = false }: Rights,
@@ -112,10 +120,15 @@ export const isWatchOnly = ({ keyspaces = {}, ...ofDefault }: Rights): boolean =
 
 const noRight = 'is empty; give a right, such as {"read": ["app/"]}';
 
-/** Reads rights from the fields `watch`, `read`, `write`, `keyspaces`, `monitor`, `backup` and `admin`. There must be at least one right. */
-export function rightsIn(fields: Fields): Rights {
-  const ofDefault = keyRightsIn(fields);
-  const keyspaces = keyspaceRightsIn(fields);
+type RightsSource = "request" | "stored";
+
+/**
+ * Reads rights from the fields `watch`, `read`, `write`, `keyspaces`, `monitor`, `backup` and `admin`. There must be at least one right.
+ * For all keys, a stored token has the empty prefix, and a request has `true` in place of the list.
+ */
+export function rightsIn(fields: Fields, source: RightsSource): Rights {
+  const ofDefault = keyRightsIn(fields, source);
+  const keyspaces = keyspaceRightsIn(fields, source);
   const count = [ofDefault, ...Object.values(keyspaces)].flatMap((each) =>
     Object.values(each).flat(),
   ).length;
@@ -131,20 +144,28 @@ export function rightsIn(fields: Fields): Rights {
   return Object.keys(rights).length > 0 ? rights : fields.fail("", noRight);
 }
 
-function keyRightsIn(fields: Fields): KeyRights {
+function keyRightsIn(fields: Fields, source: RightsSource): KeyRights {
   const rights: { -readonly [Name in keyof KeyRights]: KeyRights[Name] } = {};
   for (const action of ["watch", "read", "write"] as const) {
+    if (fields.get(action) === true) {
+      rights[action] = [""];
+      continue;
+    }
     const prefixes = fields
       .list(action, prefixesMax)
       .map((prefix, at) =>
         isPrefix(prefix) ? prefix : fields.fail(`${action}[${at}]`, `is not ${prefixForm}`),
       );
+    if (source === "request" && prefixes.includes("")) {
+      const advice = `set it, or use \`"${action}": true\` to allow all keys`;
+      fields.fail(`${action}[${prefixes.indexOf("")}]`, `is empty; ${advice}`);
+    }
     if (prefixes.length > 0) rights[action] = prefixes;
   }
   return rights;
 }
 
-function keyspaceRightsIn(fields: Fields): Record<string, KeyRights> {
+function keyspaceRightsIn(fields: Fields, source: RightsSource): Record<string, KeyRights> {
   const given = fields.get("keyspaces") ?? null;
   if (given === null) return {};
   const byName = fields.object("keyspaces");
@@ -154,7 +175,7 @@ function keyspaceRightsIn(fields: Fields): Record<string, KeyRights> {
     if (name === defaultKeyspace)
       byName.fail(name, "cannot be here; give the rights for default beside `keyspaces`");
     const own = byName.object(name);
-    const rights = keyRightsIn(own);
+    const rights = keyRightsIn(own, source);
     own.end();
     return Object.keys(rights).length > 0 ? [name, rights] : own.fail("", noRight);
   });

@@ -67,7 +67,7 @@ export function storedTokenIn(value: Uint8Array): StoredToken | null {
     const count = (field: string): number => fields.count(field, { max: Number.MAX_SAFE_INTEGER });
     if (count("v") !== 1 || !/^[0-9a-f]{64}$/.test(sha256) || !tokenNameForm.test(name))
       return null;
-    const rights = rightsIn(fields.object("rights"));
+    const rights = rightsIn(fields.object("rights"), "stored");
     const hash = Buffer.from(sha256, "hex");
     return { name, hash, rights, madeMs: count("madeMs"), expiresMs: count("expiresMs") };
   });
@@ -107,6 +107,12 @@ export class KnownToken {
   names(keyspace: string): boolean {
     const { keyspaces } = this.stored.rights;
     return keyspaces !== undefined && Object.hasOwn(keyspaces, keyspace);
+  }
+
+  /** Whether the token was made for an earlier keyspace of this name. Then it has no access to the present one. */
+  isOfFormer(keyspace: string, lastFormerToken?: (keyspace: string) => number): boolean {
+    if (!this.names(keyspace) || this.stored.rights.admin === true) return false;
+    return this.place <= (lastFormerToken?.(keyspace) ?? 0);
   }
 
   rightsIn(keyspace: string): Rights {

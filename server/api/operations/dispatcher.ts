@@ -3,7 +3,8 @@
  *
  *   1. `routes.ts` finds the resource of the path.
  *   2. The gate checks the token, and gives the request a port that allows what the token does (`access/gate.ts`).
- *   3. The guards reject requests of foreign web pages, and requests for another cluster.
+ *   3. The guards reject requests of foreign web pages, and requests for another cluster. A token without a right of the needed
+ *      kind is rejected before a long body is parsed.
  *   4. `undeclared-parts.ts` rejects a request with a parameter, a header or a body that its operation would drop.
  *   5. The operation of the method runs (`input.ts`). An exception in it ends only this request.
  *
@@ -11,6 +12,8 @@
  * step 4, because the first node may have an older version.
  */
 
+import { isBytes } from "../../../client/wire/realms.ts";
+import { defaultKeyspace } from "../../state/catalog/catalog.ts";
 import { badRequest, bugFailure, type Failure } from "../../store/failure.ts";
 import { pathOf } from "../../store/format/key-path.ts";
 import { keyspacePathOf, type KeyspacePath } from "../../store/format/keyspace-path.ts";
@@ -100,6 +103,18 @@ function droppedPart(resource: Resource, call: Arrived, sender: RequestSource): 
   const reachesDefault = sender === "client" && call.keyspace === undefined && !isOfCluster;
   const misdirected = reachesDefault ? missingPrefix(call.head) : null;
   return misdirected ?? undeclaredPart(operation, call, sender);
+}
+
+/** A shorter body costs nothing to parse, and the refusal and its audit line then name the key. */
+const uncheckedBodyBytesMax = 1_000;
+
+/** The failure if the request has a long JSON body, and its token has no right of the kind that the operation needs. Otherwise null. */
+function missingKind(resource: Resource, call: Arrived, admission: GateAdmission): Failure | null {
+  if (!isBytes(call.body) || call.body.length <= uncheckedBodyBytesMax) return null;
+  const { body, scope, rightKind } = resource.operations.get(call.head.method) ?? {};
+  const kind = rightKind ?? (body && (scope === undefined ? "admin" : "write"));
+  if (kind === undefined) return null;
+  return admission.checkKind?.(kind, call.keyspace?.name ?? defaultKeyspace) ?? null;
 }
 
 const rejection = ({ operations }: Resource, call: Asked, failure: Failure): HttpAnswer =>
@@ -246,7 +261,7 @@ export class HttpDispatcher {
     if (!admission.ok) return this.#unauthorized(call, admission);
     const { head, target, body, requester } = call;
     const node = this.#options;
-    const other = otherCluster(head, node);
+    const other = otherCluster(head, node) ?? missingKind(resource, call, admission);
     if (other !== null) return refusal(call, other);
     if (call.keyspace !== undefined)
       return this.#inKeyspace(resource, call, call.keyspace, admission);

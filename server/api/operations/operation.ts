@@ -22,6 +22,7 @@ import type { Field, FieldSet, ValuesOf } from "../../store/field.ts";
 import type { Fields } from "../../store/format/json-fields.ts";
 import type { KeyspacePath } from "../../store/format/keyspace-path.ts";
 import type { ClientPort } from "../access/client-port.ts";
+import type { RightKind } from "../access/rights.ts";
 import type { Idempotency } from "../headers.ts";
 import type { HttpAnswer, Requester, RequestHead } from "../http/answer.ts";
 import type { AnswerKind } from "./answer-kinds.ts";
@@ -136,6 +137,11 @@ export interface HttpOperation<
   readonly access?: "public" | "own";
   /** For another protocol: the response to a request that is rejected before the operation runs. Default: a problem document. */
   refuse?(failure: Failure): HttpAnswer;
+  /**
+   * The kind of right that every valid request needs. Without it, a long body is not parsed. An operation with JSON in `ownBody`
+   * declares it. Default with `body`: `write` if the operation has a `scope`, otherwise `admin`.
+   */
+  readonly rightKind?: RightKind;
   /** Default: the operation concerns the cluster. */
   readonly scope?: PathScope;
 

@@ -78,7 +78,7 @@ export async function sendOperation<
     const detail = received.code === "not_found" ? operation.ifUnknownPath : undefined;
     return detail === undefined ? received : { ...received, detail };
   }
-  const json = parseJson(received.bytes, JSON.parse);
+  const json = parseJson(received.bytes);
   // The answer keeps the fields that a newer node has added.
   if (json.ok && v.is(operation.answer?.schema ?? v.unknown(), json.value)) {
     return { ok: true, answer: json.value, status: received.status };

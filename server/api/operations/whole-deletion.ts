@@ -1,5 +1,6 @@
 /** A request that deletes everything says `all=true`. An empty bound alone is rejected, because it is usually a variable that is not set. */
 
+import { deletionProblem, type DeletedBounds } from "../../../client/wire/deletion-rule.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";
 import { optionalField, withTraits } from "../../store/field.ts";
 import { booleanField } from "./common-fields.ts";
@@ -12,16 +13,8 @@ export const allField = optionalField(
   "Deletes everything. Without it, an empty selection is rejected.",
 );
 
-/** Null if the deletion has either a bound or `all`. `bounds` names the parts of the request that select. */
-export function unclearDeletion(
-  { all = false, hasBound }: { readonly all: boolean | undefined; readonly hasBound: boolean },
-  bounds: string,
-): Failure | null {
-  if (all !== hasBound) return null;
-  return all
-    ? badRequest(`\`all\` cannot be combined with ${bounds}; use one of them`, "all")
-    : badRequest(
-        `the selection is empty; give ${bounds}, or \`all=true\` to delete everything`,
-        "prefix",
-      );
+/** Null if the selection is clear. `bounds` names the parts of the request that select. */
+export function unclearDeletion(selection: DeletedBounds, bounds?: string): Failure | null {
+  const problem = deletionProblem(selection, { all: "`all=true`", bounds });
+  return problem && badRequest(problem.detail, problem.field);
 }

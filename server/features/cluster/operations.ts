@@ -75,6 +75,7 @@ const compact = operation({
   id: "compact",
   summary: "Deletes the log and the change history of this node, as far as they are not needed",
   route: "POST /v1/compact",
+  rightKind: "admin",
   scope: "keyspace",
   shardBy: () => "all",
   body: { ...shortBody("Compact", { revision: v.optional(lastRevision) }), isOptional: true },

@@ -53,6 +53,7 @@ export const writeBatch = operation({
     "For client libraries. Each item is on another key. An error concerns the whole batch: nothing was executed, " +
     "or with the outcome `unknown` everything may have been.",
   route: "POST /v1/batch",
+  rightKind: "write",
   inPlaceOfHeaders: "use the options of the items of /v1/batch/calls",
   ownBody: {
     description: `${lineAndValues}\`["put", KEY, BYTES]\` and \`["delete", KEY]\`.`,
@@ -92,6 +93,7 @@ export const callBatch = operation({
     "For client libraries. By default, items on different keys share a log entry. Items on one key are executed in their order, " +
     "each with its own revision. An empty batch only asks whether the cluster takes such batches.",
   route: "POST /v1/batch/calls",
+  rightKind: "write",
   query: callQuery,
   inPlaceOfHeaders: "use the options of each item",
   ownBody: { description: `${lineAndValues}${callForms}.`, types: anyBytesTypes, isRequired: true },
@@ -125,6 +127,7 @@ export const requestBatch = (addJob: HttpOperation): HttpOperation =>
       "For client libraries. Each item is a request that could be sent alone, and is its own log entry. " +
       "The batch takes no idempotency key, and can be sent again.",
     route: "POST /v1/batch/requests",
+    rightKind: "read",
     ownBody: {
       description: `${lineAndValues}${requestForm}.`,
       types: anyBytesTypes,
@@ -146,6 +149,7 @@ export const queryBatch = operation({
   summary: "Executes many small transactions that only read",
   description: "For client libraries. All of them read at one moment, without a log entry.",
   route: "POST /v1/batch/queries",
+  rightKind: "read",
   ownBody: {
     description: 'A line of JSON: an array of `["txn", TRANSACTION]`.',
     types: anyBytesTypes,
@@ -179,6 +183,7 @@ export const readBatch = operation({
   summary: "Reads many keys",
   description: "For client libraries.",
   route: "POST /v1/batch/read",
+  rightKind: "read",
   query: readQuery,
   ownBody: {
     description: "A line of JSON: an array of different keys.",

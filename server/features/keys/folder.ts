@@ -113,7 +113,7 @@ export async function namesBelow(
 }
 
 const unclear = (values: { readonly folder: string; readonly all?: boolean | undefined }) =>
-  unclearDeletion({ all: values.all, hasBound: values.folder !== "" }, "a folder");
+  unclearDeletion({ all: values.all, prefix: values.folder }, "a folder");
 
 export const deleteBelow = operation({
   id: "deleteBelow",

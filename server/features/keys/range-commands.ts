@@ -1,7 +1,8 @@
 /** The commands on many keys: `list`, `count`, `delrange` and `watch`. */
 
 import * as v from "valibot";
-import { firstKey, isBounded } from "../../../client/wire/key-order.ts";
+import { deletionProblem } from "../../../client/wire/deletion-rule.ts";
+import { firstKey } from "../../../client/wire/key-order.ts";
 import type { StreamLine } from "../../api/operations/command.ts";
 import { booleanField, onceField, onceFlag } from "../../api/operations/common-fields.ts";
 import { limitField } from "../../api/operations/listing-fields.ts";
@@ -139,18 +140,17 @@ export const delrangeCommand = keyCommand({
   words: ["prefix"],
   flags: { ...boundFlags, all: "Delete all keys of the keyspace", ...limitFlag, ...onceFlag },
   check({ prefix, start, end, all }) {
-    if (all !== true) {
-      if (isBounded({ prefix, start, end })) return boundsProblem({ start, end });
-      return prefix === undefined
-        ? { problem: ["delrange needs a prefix", "for example: delrange user/"] }
-        : {
-            at: "prefix",
-            problem: ["the prefix is empty", "to delete all keys, use delrange --all"],
-          };
+    const unclear = deletionProblem({ prefix, start, end, all }, { all: "--all" });
+    if (unclear === null) return boundsProblem({ start, end });
+    if (unclear.field === "all") {
+      const detail = "--all cannot be combined with a prefix, --start or --end";
+      return { at: "all", problem: [detail, "use one of them"] };
     }
-    if (!isBounded({ prefix, start, end })) return null;
-    const detail = "--all cannot be combined with a prefix, --start or --end";
-    return { at: "all", problem: [detail, "use one of them"] };
+    if (prefix === undefined)
+      return { problem: ["delrange needs a prefix", "for example: delrange user/"] };
+    const advice =
+      (start ?? end) ? "set it, or leave it out" : "to delete all keys, use delrange --all";
+    return { at: "prefix", problem: ["the prefix is empty", advice] };
   },
   isWrite: true,
   async run(store, { limit, idempotencyKey, all, ...bounds }, signal) {

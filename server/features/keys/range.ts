@@ -11,7 +11,6 @@
  */
 
 import * as v from "valibot";
-import { isBounded, type KeyBounds } from "../../../client/wire/key-order.ts";
 import { shardOfRevision } from "../../../client/wire/shard-key.ts";
 import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
@@ -20,7 +19,6 @@ import type { Arrived } from "../../api/operations/operation.ts";
 import { allField, unclearDeletion } from "../../api/operations/whole-deletion.ts";
 import { defaultLimits } from "../../limits.ts";
 import { type Failure, badRequest } from "../../store/failure.ts";
-import { emptyStartProblem } from "../../store/options.ts";
 import {
   documented,
   optionalField,
@@ -136,14 +134,6 @@ export const countRange = answeredWith(listRange, countSchema);
 
 export type RowPage = Extract<ListAnswer, { readonly ok: true }>;
 
-const unclear = (values: KeyBounds & { readonly all?: boolean | undefined }): Failure | null =>
-  values.start === "" && isBounded(values)
-    ? badRequest(`\`start\` ${emptyStartProblem}`, "start")
-    : unclearDeletion(
-        { all: values.all, hasBound: isBounded(values) },
-        "`prefix`, `start` or `end`",
-      );
-
 export const deleteRange = operation({
   id: "deleteRange",
   summary: "Deletes all selected rows, in one log entry",
@@ -158,9 +148,9 @@ export const deleteRange = operation({
   isData: true,
   ignoresUnrelatedJson: true,
   inPlaceOfHeaders: "it is for a single key",
-  shardBy: (values) => unclear(values) ?? bySelection(values),
+  shardBy: (values) => unclearDeletion(values) ?? bySelection(values),
   async run({ store }, { limit, ...bounds }, { once }) {
-    const selected = unclear(bounds) ?? selectionIn(bounds);
+    const selected = unclearDeletion(bounds) ?? selectionIn(bounds);
     if (!selected.ok) return selected;
     const { selection } = selected;
     const answer = await store.deleteRange(selection, { ...once, ...definedIn({ limit }) });

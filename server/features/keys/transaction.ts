@@ -147,6 +147,7 @@ export const transactOperation = operation({
   id: "transact",
   summary: "Executes a transaction: checks all conditions, and executes one side as a whole",
   route: "POST /v1/txn",
+  rightKind: "read",
   inPlaceOfHeaders: "use `if`, `ttl`, `expiresAt` and `lease` in the transaction",
   ownBody: {
     types: { "application/json": transaction },

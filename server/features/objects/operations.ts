@@ -33,6 +33,7 @@ export const callObject = operation({
   summary: "Calls a method of a replicated object",
   description: "Only nodes inside a service have the methods.",
   route: "POST /v1/objects/{kind}/{id}/{method}",
+  rightKind: "write",
   patterns: ["/v1/objects/*"],
   path: {
     kind: documented(v.string(), "Such as `counter`."),

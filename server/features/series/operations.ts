@@ -78,6 +78,7 @@ export const addToSeries = operation({
   summary: "Adds values to series",
   description: "Adds all values or, if one of them is invalid, none.",
   route: "POST /v1/series",
+  rightKind: "write",
   ownBody: seriesValuesBody,
   shardBy: byKeyInBody((body, { head }) => {
     const values = valuesIn(head, body);
@@ -212,8 +213,9 @@ const deletionQuery = {
 function unclear({ name, prefix, all }: ValuesOf<typeof deletionQuery>): Failure | null {
   if ((name === undefined) === (prefix === undefined) && all !== true)
     return badRequest("say which series to delete: give either `name` or `prefix`", "name");
-  const hasBound = name !== undefined || Boolean(prefix);
-  return unclearDeletion({ all, hasBound }, "`name` or `prefix`");
+  // The store rejects an empty name.
+  if (name === "") return null;
+  return unclearDeletion({ all, prefix: name ?? prefix }, "`name` or `prefix`");
 }
 
 export const deleteSeries = operation({
@@ -260,6 +262,7 @@ export const lengthenSeries = operation({
   summary: "Keeps the buckets of some levels for longer",
   description: "The other levels do not change. A level cannot be shortened.",
   route: "POST /v1/series/levels",
+  rightKind: "admin",
   body: { component: "SeriesLevels", fields: { levels: levelsField } },
   shardBy: () => "all",
   ignoresKey: true,

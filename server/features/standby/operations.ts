@@ -270,6 +270,7 @@ export const limitStandby = operation({
   id: "limitStandby",
   summary: "On a standby: sets the maximum bytes in a second",
   route: "PUT /v1/standby/rate",
+  rightKind: "admin",
   // `kv standby` of released versions sends the JSON without a content type.
   ownBody: { types: { "application/json": v.object({ bytes: rateLimit }) } },
   ignoresKey: true,

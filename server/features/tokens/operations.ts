@@ -14,7 +14,7 @@ import {
   type Declaration,
 } from "../../api/operations/command.ts";
 import { booleanField, durationField, stringField } from "../../api/operations/common-fields.ts";
-import { sendOperation } from "../../api/operations/sending.ts";
+import { jsonContent, sendOperation } from "../../api/operations/sending.ts";
 import {
   defaultKeyspace,
   keyspaceNameForm,
@@ -41,6 +41,7 @@ import { counted } from "../../store/format/counted.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { renderKey, renderLine } from "../../store/format/terminal-text.ts";
 import {
+  newRightsJson,
   rightsJson,
   tokenJson,
   type KeyRights,
@@ -55,10 +56,12 @@ const prefixTexts = ({ watch = [], read = [], write = [] }: KeyRights): string[]
   );
 
 /** The rights of a token for people, such as `write app/, read public/, write cart/ in shop`. */
-function rightsText(rights: Rights): string {
+function rightsText({ rights, deletedKeyspaces = [] }: TokenJson): string {
   const { keyspaces = {}, monitor, backup, admin } = rights;
   const others = Object.entries(keyspaces).flatMap(([name, own]) =>
-    prefixTexts(own).map((text) => `${text} in ${name}`),
+    prefixTexts(own).map(
+      (text) => `${text} in ${name}${deletedKeyspaces.includes(name) ? " (deleted)" : ""}`,
+    ),
   );
   return [
     ...(admin ? ["admin"] : []),
@@ -76,14 +79,27 @@ const printed = (token: TokenJson): TokenInfo => ({ ...token, usedMs: token.used
 
 const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
 
-const tokenLine = ({ id, name, rights, expiresMs }: TokenJson): string =>
-  renderLine(`${id} "${name}": ${rightsText(rights)}, until ${dayOf(expiresMs)}`);
+const tokenLine = (token: TokenJson): string =>
+  renderLine(`${token.id} "${token.name}": ${rightsText(token)}, until ${dayOf(token.expiresMs)}`);
 
 const waitingLines = (nodes: readonly number[]): string[] =>
   nodes.length === 0 ? [] : [`not confirmed by ${nodes.map((id) => `node ${id}`).join(", ")}`];
 
 const tokenWord = (label: string, needed: string) =>
   withTraits(v.string(), { label, missingWord: needsWord(needed, "actions") });
+
+/** In a request, `true` stands for all keys. */
+const requestedRights = ({ keyspaces, ...rights }: Rights): object => ({
+  ...rights,
+  ...Object.fromEntries(
+    keyActions.filter((action) => rights[action]?.includes("")).map((action) => [action, true]),
+  ),
+  keyspaces:
+    keyspaces &&
+    Object.fromEntries(
+      Object.entries(keyspaces).map(([name, own]) => [name, requestedRights(own)]),
+    ),
+});
 
 const createToken = operation({
   id: "createToken",
@@ -97,9 +113,9 @@ const createToken = operation({
     fields: {
       rights: withTraits(rightsJson, {
         inBody: {
-          properties: { rights: rightsJson },
-          read: (fields, name) => rightsIn(fields.object(name)),
-          write: (rights) => ({ rights }),
+          properties: { rights: newRightsJson },
+          read: (fields, name) => rightsIn(fields.object(name), "request"),
+          write: (rights) => ({ rights: requestedRights(rights) }),
         },
       }),
       name: stringField,
@@ -216,7 +232,12 @@ const createCommand = ownCommand({
     const asked = { name, ttl, rights, ...own };
     // After the first token, this client may have no access any more.
     const older = backup ? await olderNodesWarning(store) : undefined;
-    const sent = await sendOperation(store, createToken, asked);
+    let sent = await sendOperation(store, createToken, asked);
+    // A node of 1.4.0 knows only the empty prefix for all keys.
+    if (!sent.ok && /^rights\..*\b(?:write|read|watch)$/.test(sent.field ?? "")) {
+      const json = { ...asked, ttl: ttl === undefined ? undefined : `${ttl}ms` };
+      sent = await sendOperation(store, createToken, asked, jsonContent(json));
+    }
     if (!sent.ok && backup && sent.detail.includes("is empty; give a right"))
       return { ...sent, detail: backupUnknown };
     if (!sent.ok) return sent;
@@ -318,13 +339,13 @@ const listTokens = operation({
       if (tokens.length === 0) return nothing("no tokens", tokens);
       const table = () => ({
         header: ["id", "name", "rights", "made", "ends", "last used here"],
-        rows: tokens.map(({ id, name, rights, madeMs, expiresMs, usedMs }) => [
-          id,
-          name,
-          renderLine(rightsText(rights)),
-          dayOf(madeMs),
-          dayOf(expiresMs),
-          usedMs === undefined ? "" : new Date(usedMs).toISOString().slice(0, 19),
+        rows: tokens.map((token) => [
+          token.id,
+          token.name,
+          renderLine(rightsText(token)),
+          dayOf(token.madeMs),
+          dayOf(token.expiresMs),
+          token.usedMs === undefined ? "" : new Date(token.usedMs).toISOString().slice(0, 19),
         ]),
       });
       return reply(() => tokens.map(tokenLine).join("\n"), tokens.map(printed), { table });
@@ -412,7 +433,8 @@ async function revocationOrder(
 ): Promise<string[] | Failure> {
   const caller = await sendOperation(store, ownToken, {});
   if (!caller.ok) return notApplied(caller);
-  const ownId = caller.answer.token?.id;
+  const own = caller.answer.token;
+  const ownId = own?.id;
   const given = idIn(which) ?? which;
   if (isTokenId(given) && (given !== ownId || isForced)) return [given];
   const sent = await sendOperation(store, listTokens, {});
@@ -421,19 +443,27 @@ async function revocationOrder(
   const ids = isTokenId(given)
     ? [given]
     : tokens.filter(({ name }) => name === which).map(({ id }) => id);
-  if (ownId === undefined || !ids.includes(ownId)) return ids;
-  const keepsAdmin = tokens.some(({ id, rights }) => rights.admin && !ids.includes(id));
-  if (!keepsAdmin && !isForced) return lastAdmin;
+  if (own === null || !ids.includes(own.id)) return ids;
+  const admins = tokens.filter(({ id, rights }) => rights.admin && !ids.includes(id));
+  // This request has used the token, so `usedMs` is the time of the node.
+  const neededUntilMs = Math.min(own.expiresMs, (own.usedMs ?? own.madeMs) + dayMs);
+  if (!isForced && !admins.some(({ expiresMs }) => expiresMs >= neededUntilMs))
+    return lastAdmin(admins.length > 0);
   // After its own token, the command can revoke no other.
-  return [...ids.filter((id) => id !== ownId), ownId];
+  return [...ids.filter((id) => id !== ownId), own.id];
 }
 
-const lastAdmin = notApplied(
-  conflict(
-    "this revokes your own token, and leaves no token with `admin`, but the cluster stays closed; " +
-      "make another one first (kv token create NAME --admin), or add --force",
-  ),
-);
+const dayMs = 86_400_000;
+
+function lastAdmin(hasOther: boolean): Failure {
+  const left = hasOther
+    ? "every other token with `admin` expires within a day"
+    : "leaves no token with `admin`";
+  const advice = "make another one first (kv token create NAME --admin), or add --force";
+  return notApplied(
+    conflict(`this revokes your own token, and ${left}, but the cluster stays closed; ${advice}`),
+  );
+}
 
 const ownToken = operation({
   id: "ownToken",

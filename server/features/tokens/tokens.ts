@@ -8,6 +8,7 @@ import {
   tokenNameForm,
   tokenQueue,
   tokensMax,
+  type KnownToken,
   type TokenTable,
 } from "../../api/access/token-table.ts";
 import { unknownKeyspace } from "../../api/operations/keyspace-request.ts";
@@ -45,6 +46,8 @@ export interface StoreTokensOptions {
   readonly obstacle: () => Failure | null;
   /** Default: there are no keyspaces. */
   readonly hasKeyspace?: ((name: string) => boolean) | undefined;
+  /** See `CatalogTable.lastFormerToken`. Default: no keyspace was created again. */
+  readonly lastFormerToken?: ((keyspace: string) => number) | undefined;
 }
 
 const sha256Form = /^[0-9a-f]{64}$/;
@@ -128,9 +131,18 @@ export class StoreTokens implements TokenPort {
   async list(): Promise<Result<{ readonly tokens: readonly TokenInfo[] }>> {
     const failure = await this.#options.refresh();
     if (failure !== null) return failure;
-    const tokens = [...this.#options.table.all].map(({ info }) => info);
+    const tokens = [...this.#options.table.all].map((token) => this.infoOf(token));
     tokens.sort((a, b) => (a.name === b.name ? a.madeMs - b.madeMs : a.name < b.name ? -1 : 1));
     return { ok: true, tokens };
+  }
+
+  /** Also names the keyspaces in which the rights of the token have ended. */
+  infoOf(token: KnownToken): TokenInfo {
+    const { hasKeyspace, lastFormerToken } = this.#options;
+    const deletedKeyspaces = Object.keys(token.stored.rights.keyspaces ?? {}).filter(
+      (name) => hasKeyspace?.(name) === false || token.isOfFormer(name, lastFormerToken),
+    );
+    return { ...token.info, ...(deletedKeyspaces.length > 0 && { deletedKeyspaces }) };
   }
 
   async self(): Promise<Result<{ readonly token: null }>> {

@@ -17,7 +17,6 @@ import { type Failure, type Result, badRequest, invalidValue, shownName } from "
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "../../state/commands/row.ts";
 import { isKey } from "../../state/commands/msgpack.ts";
 import { textIfUtf8 } from "./json-row.ts";
-import { parseWithUniqueNames } from "./unique-names.ts";
 import { isInteger, parseInteger } from "../../state/commands/integer.ts";
 
 /** Thrown by `Fields` and caught by `reading`. */
@@ -51,10 +50,10 @@ const base64 = /^[A-Za-z0-9+/]*={0,2}$/;
 /** Drops a byte order mark, which some editors put before the JSON (RFC 8259 §8.1). */
 const bodyDecoder = new TextDecoder("utf-8", { fatal: true });
 
-/** Has no limits, so the body of a request needs `parseRequestJson`. */
+/** Has no limits and accepts a repeated name, so the body of a request needs `parseRequestJson`. */
 export function parseJson(
   body: Uint8Array,
-  parse: (text: string) => unknown = parseWithUniqueNames,
+  parse: (text: string) => unknown = JSON.parse,
 ): Result<{ readonly value: unknown }> {
   try {
     return { ok: true, value: parse(bodyDecoder.decode(body)) };

@@ -7,6 +7,7 @@
 
 import { badRequest, type Failure, type Result } from "../failure.ts";
 import { parseJson } from "./json-fields.ts";
+import { parseWithUniqueNames } from "./unique-names.ts";
 
 /** Maximum levels of objects and arrays in the JSON of a request. */
 export const jsonDepthMax = 1_000;
@@ -14,7 +15,7 @@ export const jsonDepthMax = 1_000;
 export const jsonValuesMax = 50_000;
 
 export interface JsonReading {
-  /** A body with JSON of users needs a `parse` of `client/wire/users-json.ts`. */
+  /** The default rejects a repeated name. A body with JSON of users needs a `parse` of `client/wire/users-json.ts`. */
   readonly parse?: (text: string) => unknown;
   /** Replaces `jsonValuesMax` if the route takes any JSON of users up to a size. */
   readonly valuesMax?: number;
@@ -22,7 +23,7 @@ export interface JsonReading {
 
 export function parseRequestJson(
   body: Uint8Array,
-  { parse, valuesMax = jsonValuesMax }: JsonReading = {},
+  { parse = parseWithUniqueNames, valuesMax = jsonValuesMax }: JsonReading = {},
 ): Result<{ readonly value: unknown }> {
   // Each level and each value takes a byte, so a short body needs no check.
   const excess = body.length > jsonDepthMax ? excessIn(body, jsonDepthMax, valuesMax) : null;

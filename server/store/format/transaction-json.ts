@@ -7,8 +7,8 @@
  */
 
 import { Buffer } from "node:buffer";
-import { isBounded } from "../../../client/wire/key-order.ts";
-import type { Result } from "../failure.ts";
+import { deletionProblem } from "../../../client/wire/deletion-rule.ts";
+import { badRequest, type Result } from "../failure.ts";
 import { integerJson, rowJson, valueJson } from "./json-row.ts";
 import {
   deadlineOf,
@@ -18,9 +18,9 @@ import {
   ttlForm,
   type TtlWord,
 } from "./deadline.ts";
-import { Fields, reading } from "./json-fields.ts";
+import { endReading, Fields, reading } from "./json-fields.ts";
 import { unreachable } from "../../base/assert.ts";
-import { backwardsProblem, emptyStartProblem, rangeOf, type RowSelection } from "../options.ts";
+import { backwardsProblem, rangeOf, type RowSelection } from "../options.ts";
 import {
   queueNameBytesMax,
   conditionsMax,
@@ -239,18 +239,13 @@ function readBounds(fields: Fields): RowSelection {
   return { ...bound("prefix"), ...bound("start"), ...bound("end") };
 }
 
-/** Either a bound that is not empty, or `all`. */
 function readDeletedRange(fields: Fields): KeyRange {
   const selection = readBounds(fields);
   const all = fields.boolean("all", false);
-  if (selection.start === "" && isBounded(selection)) fields.fail("start", emptyStartProblem);
-  if (all !== isBounded(selection)) return all ? rangeOf({}) : readRange(fields, selection);
-  return all
-    ? fields.fail("all", "cannot be combined with `prefix`, `start` or `end`; use one of them")
-    : fields.fail(
-        "prefix",
-        'is empty or missing; give a bound, or `"all": true` to delete all keys',
-      );
+  const problem = deletionProblem({ ...selection, all }, { all: '`"all": true`' });
+  if (problem === null) return all ? rangeOf({}) : readRange(fields, selection);
+  const detail = `in \`${fields.path("")}\`, ${problem.detail}`;
+  return endReading(badRequest(detail, fields.path(problem.field)));
 }
 
 /** `prefix`, `start` and `end`: any of them, and at least one. */

@@ -52,7 +52,15 @@ export function accessFindings(
     ...tokenFindings(tokens, nowMs, usedIds),
     // A node that joins looks open until it has the tokens.
     ...(table.count === 0 ? openFindings(reports) : []),
+    ...(table.hasClosedMark && !table.hasKnown ? closedFindings(reports) : []),
   ];
+}
+
+function closedFindings(reports: readonly ReplicasReport[]): Finding[] {
+  if (reports.some(({ isOpenOnPurpose }) => isOpenOnPurpose)) return [];
+  const text =
+    "the cluster asks for a token, and has no valid token, so it rejects every client; make one on a node's machine (kv token create ops --admin --secret-file FILE)";
+  return [upkeepWarning("no_tokens", text)];
 }
 
 function openFindings(reports: readonly ReplicasReport[]): Finding[] {

@@ -99,7 +99,7 @@ test("monitor says nothing about keys, admin allows everything, and nothing need
   assert.is(allows({ admin: true }, key), true);
 });
 
-const read = (json: unknown) => reading(() => rightsIn(new Fields(json, "rights")));
+const read = (json: unknown) => reading(() => rightsIn(new Fields(json, "rights"), "request"));
 
 test("rights are read from JSON, and a mistake is named", () => {
   assert.equal(read({ write: ["app/"], read: [], admin: false }), {
