@@ -176,7 +176,7 @@ function scenarios(name: ProxyName, program: string): void {
     const headers = { ...json, Authorization: `Bearer ${token}` };
     const body = JSON.stringify({ ttl: "10m", wait: "5m" });
     const untilWaiting = (count: number) =>
-      until(`${count} clients wait`, formationMs, async () => {
+      until(`${count} clients wait`, 2_000, async () => {
         return (JSON.parse((await ask("GET", path)).text) as { waiting: number }).waiting === count;
       });
     await ask("POST", path, { headers, body });

@@ -36,7 +36,8 @@ scenario("a typed store of the released client deletes a range", async (scope) =
   const released = await prepareReleased(scope, lastRelease);
   if (released === null) return skipped("the history here does not have the last release");
   const { httpPort } = (await Cluster.start(scope, { size: 1 })).node(1);
-  const kv = (released.modules[0]?.connect as typeof connect)(`127.0.0.1:${httpPort}`);
+  const client = released.modules[0] as { readonly connect: typeof connect };
+  const kv = client.connect(`127.0.0.1:${httpPort}`);
   scope.onEnd(() => kv.close());
   const range = { start: "a", end: "c" };
   for (const clear of [
