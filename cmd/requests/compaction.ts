@@ -37,6 +37,6 @@ export async function uncompacted(
   // A standby has a history of its own, and relays no reads to its source.
   const standbys = endpoints.map((each) => sendOperation(new RemoteStore([each]), showStandby, {}));
   if ((await Promise.all(standbys)).every(({ ok }) => ok)) return null;
-  const detail = `the history stays on ${nodesPhrase(left)}, and every node can read it there; name all members in --endpoints (see kv member list)`;
+  const detail = `the history stays on ${nodesPhrase(left)}, and every node can read it there; repeat the command while all members run, and name them all in --endpoints (see kv member list)`;
   return { ok: false, code: "conflict", detail };
 }

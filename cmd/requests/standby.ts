@@ -252,8 +252,9 @@ function behind(
   { state, lagEntries, lagMs }: StreamProgress | FollowerInfo,
   { hasData = true, isKnown = true } = {},
 ): string {
-  if (state === "copying" || !hasData) return "no complete copy yet";
+  if (!hasData) return "no complete copy yet";
   const age = lagMs === null ? null : `${(lagMs / 1000).toFixed(1)} s`;
+  if (state === "copying") return age === null ? "no complete copy yet" : `data ${age} old`;
   if (!isKnown) return age === null ? "lag unknown" : `lag unknown, data ${age} old`;
   return `${counted(lagEntries, "entry", "entries")} behind${age === null ? "" : `, ${age}`}`;
 }

@@ -9,6 +9,11 @@ import type { NodeConfig } from "../config/node-config.ts";
 import { groupIn, type DiskPlace } from "../directory/group-directory.ts";
 import { UsageError } from "../process/exit.ts";
 
+const httpsAdvice = "for HTTPS, give a certificate with --tls-cert and --tls-key";
+/** An existing cluster gets this advice first, because its clients use plain HTTP. */
+const plainAdvice =
+  "to keep plain HTTP, as behind a proxy or a mesh with TLS, start with --no-tls (KV_NO_TLS=1)";
+
 /** Throws a `UsageError` that names the missing setting. `identity` is null for a new directory. */
 export function requireSafeListener(
   config: NodeConfig,
@@ -21,14 +26,14 @@ export function requireSafeListener(
   if (identity !== null && isOpenCluster(place, identity)) {
     throw new UsageError(
       `the cluster in ${place.path} has no token, so this node would reject every client at the network address ${address}; ` +
-        "start it with --open (KV_OPEN=1); to close the cluster later, make the first token (kv token create ops --admin), " +
-        "give all clients a token, and remove the setting",
+        "to serve everyone who can reach it, start it with --open (KV_OPEN=1); to close the cluster, make the first token " +
+        "(kv token create ops --admin) on loopback or with --open, give all clients a token, and start with a certificate and without --open",
     );
   }
   if (config.tls !== null || config.allowsPlainHttp) return;
   throw new UsageError(
     `tokens and values would cross the network in the clear at ${address}; ` +
-      "to keep plain HTTP, as behind a proxy or a mesh with TLS, start with --no-tls (KV_NO_TLS=1); for HTTPS, give a certificate with --tls-cert and --tls-key",
+      (identity?.clusterId ? `${plainAdvice}; ${httpsAdvice}` : `${httpsAdvice}; ${plainAdvice}`),
   );
 }
 

@@ -18,6 +18,7 @@ test("a standby says that it is up to date only if it has all data", () => {
   for (const state of ["copying", "connecting", "suspended"] as const) {
     assert.match(standbyText({ ...standby, ...nothing, state }), "no complete copy yet");
   }
+  assert.match(standbyText({ ...standby, state: "copying" }), "data 0.2 s old");
   const follower = { name: "standby-1", address: null, lagEntries: 0, lagMs: null };
   assert.match(followersText([{ ...follower, state: "copying" }]), "no complete copy yet");
   assert.match(followersText([{ ...follower, state: "following" }]), "0 entries behind");

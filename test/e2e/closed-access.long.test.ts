@@ -94,7 +94,7 @@ scenario("a closed cluster keeps plain HTTP on a network with KV_NO_TLS", async 
 
 scenario("a new node on a network needs a certificate, or --no-tls", async (scope) => {
   const { directory, node, onNetwork, refusal, run } = await lonely(scope, withSecret);
-  assert.match(await refusal(...onNetwork), /in the clear.*--no-tls.*--tls-cert/);
+  assert.match(await refusal(...onNetwork), /in the clear.*--tls-cert.*--no-tls/);
   assert.not(existsSync(directory));
   const tls = storeCertificate(scope);
   node.start({
