@@ -34,6 +34,7 @@ import {
   parseMode,
   type DataTarget,
 } from "../../node/config/endpoints.ts";
+import { foreignRestoreObstacle } from "../directory/foreign-restore.ts";
 import type { KeyspaceUpload } from "../directory/keyspace-upload.ts";
 import type { CommandWords } from "./child-command.ts";
 import { uncompacted } from "./compaction.ts";
@@ -215,6 +216,8 @@ function restoreOf(
   const upload = { ...given, source, values: values as KeyspaceUpload["values"] };
   const target = restoreTargetOf({ at: text("at"), revision: text("revision") }, Date.now());
   const isSplit = upload.values.shards !== undefined;
+  const unlessForeign = async (restore: () => Promise<ReplyForms | Failure>) =>
+    (await foreignRestoreObstacle(upload)) ?? restore();
   if (archive !== undefined) {
     if (isSplit)
       throw new UsageError(
@@ -223,7 +226,9 @@ function restoreOf(
     if (file !== undefined)
       throw new UsageError("--archive cannot be combined with --file; use one of them");
     return import("../archive/restore/commands.ts").then(({ restoreKeyspaceFromArchive }) =>
-      restoreKeyspaceFromArchive({ ...upload, file: archive, keyFile: text("key-file") }, target),
+      unlessForeign(() =>
+        restoreKeyspaceFromArchive({ ...upload, file: archive, keyFile: text("key-file") }, target),
+      ),
     );
   }
   if (target.kind !== "newest")
@@ -235,10 +240,10 @@ function restoreOf(
   if (file === undefined) return null;
   if (isSplit)
     return import("../split/split.ts").then(({ restoreSplit }) =>
-      restoreSplit({ ...upload, file }),
+      unlessForeign(() => restoreSplit({ ...upload, file })),
     );
   return import("../directory/keyspace-upload.ts").then(({ restoreFromFile }) =>
-    restoreFromFile({ ...upload, file }),
+    unlessForeign(() => restoreFromFile({ ...upload, file })),
   );
 }
 

@@ -43,6 +43,16 @@ scenario("a token of a deleted keyspace reads its restore, and no new keyspace",
   assert.not.match(await remove(), '"old"');
   await admin("keyspace restore shop --file second");
   assert.equal([(await read("old")).code, (await read("new")).out], [1, "second"]);
+
+  await admin("keyspace restore pay --file second --from-keyspace shop");
+  await admin("put k salary --keyspace pay");
+  await admin("backup third");
+  await remove();
+  const foreign = "keyspace restore shop --file third --from-keyspace pay";
+  assert.match((await as("ops", foreign)).err, /may get the data of pay: .*"new".*not_applied/s);
+  assert.not.match((await as("ops", "keyspace list")).out, "shop");
+  await admin(`${foreign} --force`);
+  assert.is((await read("new")).out, "salary");
 });
 
 test.run();

@@ -323,7 +323,7 @@ function wideLines(rights: Rights): string[] {
   );
 }
 
-const listTokens = operation({
+export const listTokens = operation({
   id: "tokens",
   summary: "Lists all tokens, without their texts",
   route: "GET /v1/tokens",
