@@ -84,11 +84,13 @@ export class StoredArchive {
   /** Reads the bases of the newest points, and compares their checksums. Resolves to the number of damaged ones. */
   async countDamaged(signal: AbortSignal): Promise<number> {
     const damaged: string[] = [];
-    for (const base of this.needsLost() ? [] : basesOf(this.head))
+    // A head names a base in its feed and in its point.
+    const bases = new Map(basesOf(this.head).map((base) => [base.name, base]));
+    for (const base of this.needsLost() ? [] : bases.values())
       if (await this.#isDamaged(base, signal)) damaged.push(base.name);
     // Meanwhile, the archiver may have replaced a base, or have begun to.
     if (this.needsLost()) return 0;
-    return basesOf(this.head).filter(({ name }) => damaged.includes(name)).length;
+    return damaged.filter((name) => basesOf(this.head).some((base) => base.name === name)).length;
   }
 
   async #isDamaged(base: ArchiveBase, signal: AbortSignal): Promise<boolean> {
