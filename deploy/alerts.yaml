@@ -85,7 +85,7 @@ groups:
           summary: "Node {{ $labels.node }} of {{ $labels.job }} is sick: {{ $labels.cause }}"
           description: Its disk, processor or network is much slower than on the other nodes. `kv health` says what to do.
 
-      # The other two metrics also come from version 0.3, and from nodes that know no leader of the keyspace default.
+      # The other two metrics also come from nodes that know no leader of the keyspace default.
       - alert: KvShardDown
         expr: >-
           kv:finding{cause=~"missing|forming|no_leader|no_majority|lost"}

@@ -41,7 +41,7 @@ spec:
               test -s "$KV_TOKEN_FILE" || unset KV_TOKEN_FILE
               exec kv "$@"
             - kv
-          {{- /* The key is a flag, because kv 1.3.0 ignores its variable and would upload plain objects. */}}
+          {{- /* The key is a flag, because an image that cannot encrypt rejects the flag, but ignores the variable. */}}
           args: [archive, run, {{ replace "$" "$$" $archiver.location | quote }}, --keep, {{ quote $archiver.keep }}, --spool-dir, /data{{ if $archiver.keySecretName }}, --key-file, /key/key{{ end }}]
           envFrom: [{ secretRef: { name: {{ quote $archiver.secretName }} } }]
           env:
