@@ -5,8 +5,10 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { check } from "../../../cmd/directory/check.ts";
 import { recover } from "../../../cmd/directory/recover.ts";
+import type { NodeServer } from "../../../node/node-server.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
-import { scenario } from "../../e2e/scope.ts";
+import { BackupReader } from "../../../storage/snapshots/backup-file.ts";
+import { scenario, type Scope } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import {
   backupScene,
@@ -89,6 +91,24 @@ scenario(
   },
 );
 
+/** Stops the next copy of a backup between its first and its second batch of rows. */
+function stopAfterFirstBatch(scope: Scope, { clock, http }: NodeServer): void {
+  const batches = Reflect.get(BackupReader.prototype, "batches");
+  const monotonicMs = Reflect.get(clock, "monotonicMs");
+  const undo = (): void => void (BackupReader.prototype.batches = batches);
+  scope.onEnd(undo);
+  BackupReader.prototype.batches = function () {
+    undo();
+    // The copy pauses only when its time slice is over. All nodes share the clock, so it is ahead only until that pause.
+    clock.monotonicMs = () => monotonicMs.call(clock) + 1_000;
+    queueMicrotask(() => {
+      clock.monotonicMs = monotonicMs;
+      http.stop();
+    });
+    return batches.call(this);
+  };
+}
+
 for (const moment of ["while it copies", "before its commit", "after its commit"] as const) {
   scenario(`a node that ends a restore ${moment} leaves nothing half done`, async (scope) => {
     const scene = await backupScene(scope);
@@ -102,8 +122,7 @@ for (const moment of ["while it copies", "before its commit", "after its commit"
       const isCommit = ++plans === 2;
       if (isCommit && moment === "before its commit") await node.stop();
       const answer = await plan(decide);
-      // The first step of the copy runs before this timer.
-      if (moment === "while it copies") setTimeout(() => server.http.stop());
+      if (moment === "while it copies") stopAfterFirstBatch(scope, server);
       else if (isCommit) await node.stop();
       return answer;
     };
