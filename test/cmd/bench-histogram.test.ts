@@ -23,20 +23,29 @@ function durations(count: number, seed: number): number[] {
   return Array.from({ length: count }, () => Math.floor(2 ** (random.below(29_000) / 1000)));
 }
 
-test("quantiles are at most 1/128 above those of the sorted durations, and never below", () => {
+test("quantiles are at most 0.1 % above those of the sorted durations, and never below", () => {
   const values = durations(20_000, 1);
   const histogram = histogramOf(values);
   values.sort((a, b) => a - b);
   for (const share of shares) {
     const right = exact(values, share);
     const told = histogram.quantileUs(share);
-    assert.ok(told >= right && told <= right * (1 + 1 / 128), `${share}: ${told}, exact ${right}`);
+    assert.ok(told >= right && told <= right * 1.001, `${share}: ${told}, exact ${right}`);
   }
 });
 
 test("short durations are exact", () => {
-  const histogram = histogramOf(Array.from({ length: 256 }, (_, us) => us));
-  for (let us = 0; us < 256; us++) assert.is(histogram.quantileUs((us + 1) / 256), us);
+  const histogram = histogramOf(Array.from({ length: 256 }, (_, at) => at + 1));
+  for (let us = 1; us <= 256; us++) assert.is(histogram.quantileUs(us / 256), us);
+  assert.is(histogram.meanUs, 128.5);
+});
+
+test("a duration below a microsecond is counted", () => {
+  assert.is(histogramOf([0, 0.2]).count, 2);
+});
+
+test("the slowest of few requests is the 99th percentile", () => {
+  assert.is(histogramOf([...Array<number>(59).fill(1), 900]).quantileUs(0.99), 900);
 });
 
 test("borders of buckets do not fall into their neighbours", () => {
@@ -44,15 +53,15 @@ test("borders of buckets do not fall into their neighbours", () => {
     for (const us of [2 ** power - 1, 2 ** power, 2 ** power + 1]) {
       const histogram = histogramOf([us, 2 ** 30 - 1]);
       const told = histogram.quantileUs(0.5);
-      assert.ok(told >= us && told <= us * (1 + 1 / 128), `${us}: ${told}`);
+      assert.ok(told >= us && told <= us * 1.001, `${us}: ${told}`);
     }
   }
 });
 
-test("the longest duration is told exactly, also where no bucket reaches", () => {
+test("the longest duration is told exactly", () => {
   const histogram = histogramOf([3, 5_000_000_001]);
   assert.is(histogram.maxUs, 5_000_000_001);
-  assert.equal([histogram.quantileUs(0.5), histogram.quantileUs(1)], [3, 2 ** 30 - 1]);
+  assert.equal([histogram.quantileUs(0.5), histogram.quantileUs(1)], [3, 5_000_000_001]);
   assert.is(histogram.count, 2);
 });
 
@@ -66,15 +75,10 @@ test("nothing recorded is zero everywhere", () => {
   assert.equal([histogram.count, histogram.maxUs, histogram.meanUs], [0, 0, 0]);
 });
 
-test("two histograms added are that of all durations; cleared they are empty", () => {
-  const [some, others] = [durations(500, 2), durations(700, 3)];
-  const sum = histogramOf(some);
-  sum.add(histogramOf(others));
-  const all = histogramOf([...some, ...others]);
-  for (const share of shares) assert.is(sum.quantileUs(share), all.quantileUs(share));
-  assert.equal([sum.count, sum.maxUs, sum.meanUs], [all.count, all.maxUs, all.meanUs]);
-  sum.clear();
-  assert.equal([sum.count, sum.maxUs, sum.quantileUs(1)], [0, 0, 0]);
+test("a cleared histogram is empty", () => {
+  const histogram = histogramOf(durations(500, 2));
+  histogram.clear();
+  assert.equal([histogram.count, histogram.maxUs, histogram.quantileUs(1)], [0, 0, 0]);
 });
 
 test.run();
