@@ -87,7 +87,6 @@ export async function* recordsOf(
   }
   if (start.startsWith(incompleteLine))
     throw new InputProblem(null, "is an export that has failed and is incomplete; export again");
-  if (source.guess !== null) options.note(source.guess);
   const format =
     options.format ?? options.formatOfName ?? (/^\s*[[{]/.test(start) ? "json" : "csv");
   const text = withStart(start, pieces);

@@ -29,17 +29,17 @@ test("CSV is understood with every separator, line end, mark and title", async (
   assert.is(await importedPairs('a;"1\r\n2"\nb;3', { columns: ["key", "value"] }), "a=1\r\n2 b=3");
 });
 
-test("UTF-16 is recognized, and other encodings are named and not guessed", async () => {
+test("a byte order mark is recognized, and other encodings are named and not guessed", async () => {
   const text = "key;value\na;Müller €\n";
   assert.is(await importedPairs(Buffer.from(`\ufeff${text}`, "utf16le")), "a=Müller €");
   assert.is(await importedPairs(Buffer.from(`\ufeff${text}`, "utf16le").swap16()), "a=Müller €");
-  const { notes } = await readImport(Buffer.from(text, "utf16le"));
-  assert.match(notes.join(), /read as utf-16le/);
+  const unmarked = Buffer.from(text, "utf16le");
+  assert.is(await importedPairs(unmarked, { encoding: "utf-16le" }), "a=Müller €");
+  assert.match(await importProblem(unmarked), /no byte order mark.*--encoding utf-16le/);
+  assert.match(await importProblem(unmarked.swap16()), /no byte order mark.*--encoding utf-16be/);
+  assert.is(await importedPairs("a,\0\ufffd\n", { columns: ["key", "value"] }), "a=\0\ufffd");
   const windows = Buffer.from("key;value\na;1\nb;M\xfcller\n", "latin1");
-  assert.match(
-    await importProblem(windows),
-    /^3 is not UTF-8; if "Müller" is right.*--encoding windows-1252/,
-  );
+  assert.match(await importProblem(windows), /^3 is not UTF-8;.*--encoding windows-1252/);
   assert.is(await importedPairs(windows, { encoding: "windows-1252" }), "a=1 b=Müller");
 });
 
@@ -55,6 +55,19 @@ test("of a line that is not UTF-8, no part is imported, and an earlier mistake c
     for (const chunkBytes of [1, 4, 1_000]) {
       assert.match(await importProblem(bytes, {}, chunkBytes), expected);
     }
+  }
+});
+
+test("the wrong line is named in every encoding, however the file is cut", async () => {
+  const start = `\ufeffkey,value\r\nz,${"ä".repeat(startBytes)}\r\na,😀\r\nb,`;
+  for (const [bytes, expected] of [
+    [Buffer.from(`${start}\ud800x\r\nc,1\r\n`, "utf16le"), /^4 is not UTF-16LE;.*--encoding/],
+    [Buffer.from(`${start}12`, "utf16le").subarray(0, -1), /^4 is not UTF-16LE/],
+    [Buffer.concat([Buffer.from(start), Buffer.from("\xf0\n\nc,1", "latin1")]), /^4 is not UTF-8/],
+    [Buffer.from(`${start}😀`).subarray(0, -1), /^4 is not UTF-8/],
+  ] as const) {
+    for (const chunkBytes of [3, 1_000_000])
+      assert.match(await importProblem(bytes, {}, chunkBytes), expected);
   }
 });
 

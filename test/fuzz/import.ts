@@ -99,8 +99,7 @@ async function read(chunks: readonly Uint8Array[], fromLine = 1): Promise<string
     const { line, message } = error;
     assert.ok(message.length > 5 && message.length < 500, message);
     assert.ok(line === null || line >= 1);
-    // The example in such a message may be cut too.
-    found.push(`problem in ${line}: ${message.replace(/if ".*" is right/s, "")}`);
+    found.push(`problem in ${line}: ${message}`);
   }
   return found;
 }
