@@ -10,7 +10,7 @@ import {
   encodeHello,
   encryptedVersion,
   Incoming,
-  newestVersion,
+  protocolVersion,
   nonceBytes,
   Transcript,
 } from "../../server/replica/peers/handshake-bytes.ts";
@@ -57,7 +57,7 @@ export class NoticeSender {
 }
 
 async function greet(plain: Socket, secrets: readonly Uint8Array[], notice: Notice): Promise<void> {
-  const version = newestVersion(secrets);
+  const version = protocolVersion(secrets);
   const hello = encodeHello(version, randomBytes(nonceBytes));
   plain.write(hello);
   const transcript = new Transcript(secrets);

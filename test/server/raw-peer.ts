@@ -1,43 +1,12 @@
 /** Plain sockets on either side of the peer port: ends that behave only as well as a test wants. */
 
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
-import {
-  AcceptorHandshake,
-  DialerHandshake,
-  type HandshakeStep,
-} from "../../server/replica/peers/handshake.ts";
-import { encodeHello, Incoming, Transcript } from "../../server/replica/peers/handshake-bytes.ts";
+import { AcceptorHandshake, DialerHandshake } from "../../server/replica/peers/handshake.ts";
 import { must } from "../../server/base/assert.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 import { systemRandom } from "../../node/process/system.ts";
 import { identityOf } from "./peer-identities.ts";
 import { untilHolds } from "./until-holds.ts";
-
-/** What an acceptor does with received bytes. */
-type Receive = (chunk: Uint8Array) => Pick<HandshakeStep, "state" | "send">;
-
-/** The acceptor of a node that supports only version 1, which has neither features nor TLS. */
-function oldAcceptor(id: number): Receive {
-  const hello = encodeHello(1, systemRandom.bytes(16));
-  const transcript = new Transcript([]);
-  const incoming = new Incoming();
-  let isGreeted = false;
-  return (chunk) => {
-    incoming.add(chunk);
-    if (!isGreeted) {
-      if (incoming.version !== 1) return { state: "rejected", send: hello };
-      transcript.add(incoming.takeHello() ?? chunk);
-      transcript.add(hello);
-      isGreeted = true;
-      return { state: "waiting", send: hello };
-    }
-    const sealed = incoming.takeSealed();
-    if (typeof sealed === "string") return { state: "waiting", send: null };
-    transcript.open("kv dialer\n", sealed);
-    const send = transcript.seal("kv acceptor\n", { accepted: true, identity: identityOf(id) });
-    return { state: "accepted", send };
-  };
-}
 
 export class RawSocket {
   readonly socket: Socket;
@@ -101,14 +70,12 @@ export class DeafPeer {
     this.#close = close;
   }
 
-  /** `isOld`: the peer supports only version 1 of the peer protocol. */
-  static async open(id: number, isOld = false): Promise<DeafPeer> {
+  static async open(id: number): Promise<DeafPeer> {
     const accepted: Socket[] = [];
     const server = createServer((socket) => {
       const handshake = new AcceptorHandshake(handshakeOf(id));
-      const receive: Receive = isOld ? oldAcceptor(id) : (chunk) => handshake.receive(chunk);
       const greet = (chunk: Uint8Array): void => {
-        const step = receive(chunk);
+        const step = handshake.receive(chunk);
         if (step.send) socket.write(step.send);
         if (step.state === "rejected") socket.end();
         if (step.state !== "accepted") return;

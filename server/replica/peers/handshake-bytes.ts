@@ -12,7 +12,7 @@ export const encryptedVersion: number = 3;
 export const plainVersion: number = 2;
 
 /** Without a secret, nodes listen on loopback addresses only, so they need no encryption. */
-export const newestVersion = (secrets: readonly Uint8Array[]): number =>
+export const protocolVersion = (secrets: readonly Uint8Array[]): number =>
   secrets.length === 0 ? plainVersion : encryptedVersion;
 
 export const dialerLabel = "kv dialer\n";
@@ -44,16 +44,7 @@ export function encodeHello(version: number, nonce: Uint8Array): Uint8Array {
   return concat([magic, encodeUint16(version), nonce]);
 }
 
-export const helloVersion = (hello: Uint8Array): number => uint16(hello, magic.byteLength);
-
-/** The end of the nonce of an acceptor that supports a newer version than the one that it answers in. */
-const mark = new TextEncoder().encode("kv newer");
-
-export const markedNonce = (nonce: Uint8Array): Uint8Array =>
-  concat([nonce.subarray(0, nonceBytes - mark.byteLength), mark]);
-
-export const isMarked = (hello: Uint8Array): boolean =>
-  equal(hello.subarray(-mark.byteLength), mark);
+const helloVersion = (hello: Uint8Array): number => uint16(hello, magic.byteLength);
 
 /** All bytes that both sides have sent so far, in order. The MACs cover them. */
 export class Transcript {

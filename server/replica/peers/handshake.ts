@@ -14,13 +14,8 @@
  * show a certificate of its own. No JSON is parsed before its MAC is verified. Without a secret the key is empty and the
  * MAC proves nothing, so kv then accepts loopback addresses only.
  *
- * Version 2 added `features` to the identity, and ignores unknown fields. Version 1 rejects them. Version 3 added TLS. It
- * needs a secret, so a node without one uses version 2. A dialer uses its newest version first. If the acceptor's hello
- * names an older version, the dialer connects again with that one. An acceptor answers in the dialer's version.
- *
- * A program in between could pretend that the other node is old, to read what both send. So an acceptor that supports
- * more than the dialer's version says so in its nonce, which the MACs cover (as in TLS 1.3, RFC 8446 §4.1.3). The dialer
- * then uses the newer version, or disconnects.
+ * A node with a secret uses version 3. A node without one uses version 2, which lacks TLS. Both sides must use the same
+ * version, so a program in between cannot make them send in the clear. Unknown fields of the JSON are ignored.
  *
  * The watchdog of a blocked node sends JSON {notice} in the place of its identity (`block-notice.ts`). A then closes the connection.
  *
@@ -43,19 +38,14 @@ import {
   encryptedVersion,
   equal,
   Incoming,
-  isMarked,
   macBytes,
-  markedNonce,
-  newestVersion,
   plainVersion,
+  protocolVersion,
   Transcript,
-  helloVersion,
   wrongMac,
 } from "./handshake-bytes.ts";
 import { objectOf } from "../../protocol/peer-json.ts";
 
-/** The version of nodes without features. */
-const oldestVersion = 1;
 /** Maximum characters of the detail in a rejection. The rest is not sent. */
 const detailLengthMax = 1_024;
 
@@ -74,8 +64,6 @@ export interface HandshakeOptions {
 export interface DialerOptions extends HandshakeOptions {
   /** The node that is expected at the address. */
   readonly to: NodeId;
-  /** Protocol version. Default: the newest one. */
-  readonly version?: number;
 }
 
 export interface AcceptorOptions extends HandshakeOptions {
@@ -97,8 +85,6 @@ export type HandshakeStep =
       readonly identity: PeerIdentity | null;
       /** True if the peer has rejected this node. Default: this node has rejected the peer. */
       readonly isTheirs?: boolean;
-      /** Another version that both support. Connect again with it. */
-      readonly otherVersion?: number;
       /** Present if the dialer has proved the secret, and has only sent this notice. */
       readonly notice?: BlockNotice;
     };
@@ -117,7 +103,7 @@ export class DialerHandshake {
   constructor(options: DialerOptions) {
     this.#options = options;
     this.#transcript = new Transcript(options.secrets);
-    this.#version = options.version ?? newestVersion(options.secrets);
+    this.#version = protocolVersion(options.secrets);
     this.hello = encodeHello(this.#version, options.nonce);
   }
 
@@ -133,17 +119,10 @@ export class DialerHandshake {
   }
 
   #readHello(): HandshakeStep {
-    const newest = newestVersion(this.#options.secrets);
-    const problem = prefixProblem(this.#incoming, newest);
+    const problem = prefixProblem(this.#incoming, this.#version);
     if (problem) return rejected(problem.reason, problem.detail);
-    const version = this.#incoming.version;
-    if (version !== null && version !== this.#version) return olderVersion(version, this.#version);
     const hello = this.#incoming.takeHello();
     if (hello === null) return waiting;
-    if (this.#version < newest && isMarked(hello)) {
-      const detail = `the peer supports a newer version than ${this.#version} of the peer protocol`;
-      return { ...rejected("wrongVersion", detail), otherVersion: newest };
-    }
     if (equal(hello, this.hello)) return rejected("self", "the connection leads back to this node");
     if (!this.#incoming.isEmpty) return rejected("malformed", "more bytes than a hello has");
     this.#isGreeted = true;
@@ -156,7 +135,7 @@ export class DialerHandshake {
 
   #sendIdentity(): HandshakeStep {
     const { to, identity } = this.#options;
-    const body = { to, identity: fieldsIn(this.#version, identity()) };
+    const body = { to, identity: identityFields(identity()) };
     return { state: "waiting", send: this.#transcript.seal(dialerLabel, body) };
   }
 
@@ -215,13 +194,13 @@ export class AcceptorHandshake {
   readonly #options: AcceptorOptions;
   readonly #transcript: Transcript;
   readonly #incoming = new Incoming();
-  /** Protocol version of the dialer. */
-  #version = plainVersion;
+  readonly #version: number;
   #isGreeted = false;
 
   constructor(options: AcceptorOptions) {
     this.#options = options;
     this.#transcript = new Transcript(options.secrets);
+    this.#version = protocolVersion(options.secrets);
   }
 
   /** The secret that the dialer has proved to know. Null before that, and if there is none. */
@@ -236,12 +215,11 @@ export class AcceptorHandshake {
 
   #readHello(): HandshakeStep {
     const { nonce, certificate } = this.#options;
-    const newest = newestVersion(this.#options.secrets);
-    const problem = prefixProblem(this.#incoming, newest);
+    const ownHello = encodeHello(this.#version, nonce);
+    const problem = prefixProblem(this.#incoming, this.#version);
     if (problem) {
       // A node with another version learns this node's version. Any other client learns nothing.
-      const isOther = problem.reason === "wrongVersion";
-      const send = isOther ? encodeHello(newest, nonce) : null;
+      const send = problem.reason === "malformed" ? null : ownHello;
       return { ...rejected(problem.reason, problem.detail), send };
     }
     const hello = this.#incoming.takeHello();
@@ -249,9 +227,6 @@ export class AcceptorHandshake {
     // The identity needs this node's nonce, so it cannot come with the hello.
     if (!this.#incoming.isEmpty) return rejected("malformed", "more bytes than a hello has");
     this.#isGreeted = true;
-    this.#version = helloVersion(hello);
-    const ownNonce = this.#version < newest ? markedNonce(nonce) : nonce;
-    const ownHello = encodeHello(this.#version, ownNonce);
     this.#transcript.add(hello);
     this.#transcript.add(ownHello);
     if (this.#version < encryptedVersion) return { state: "waiting", send: ownHello };
@@ -288,7 +263,7 @@ export class AcceptorHandshake {
   }
 
   #answer(peer: PeerIdentity, rejection: PeerRejection | null): HandshakeStep {
-    const identity = fieldsIn(this.#version, this.#options.identity());
+    const identity = identityFields(this.#options.identity());
     if (rejection === null) {
       const send = this.#transcript.seal(acceptorLabel, { accepted: true, identity });
       return { state: "accepted", send, peer };
@@ -320,36 +295,21 @@ const elsewhere = (expected: number, actual: number): PeerRejection => ({
 });
 
 /** Checks magic and version. They come first in every version of the protocol. */
-function prefixProblem(incoming: Incoming, newest: number): PeerRejection | null {
+function prefixProblem(incoming: Incoming, own: number): PeerRejection | null {
   if (!incoming.hasMagic) {
     return { reason: "malformed", detail: "the other end does not use kv's peer protocol" };
   }
   const { version } = incoming;
-  const isSpoken = version === null || (version >= oldestVersion && version <= newest);
-  return isSpoken ? null : wrongVersion(version, newest);
-}
-
-function wrongVersion(version: number, own: number): PeerRejection {
-  const detail = `the peer uses version ${version} of the peer protocol, and this node ${own}`;
+  if (version === null || version === own) return null;
+  if (version === plainVersion || version === encryptedVersion) {
+    const [has, lacks] =
+      own === plainVersion ? ["the peer", "this node"] : ["this node", "the peer"];
+    const detail = `${has} has a shared secret, and ${lacks} has none: start all nodes with the same secret`;
+    return { reason: "wrongSecret", detail };
+  }
+  const detail =
+    version < plainVersion
+      ? "the peer runs a version of kv before 1.4.0: upgrade it to 1.4.0 first, or stop all nodes and start all on this version"
+      : `the peer uses version ${version} of the peer protocol, and this node ${own}: upgrade this node`;
   return { reason: "wrongVersion", detail };
-}
-
-/** The acceptor has answered in another version than the dialer's. */
-function olderVersion(theirs: number, own: number): HandshakeStep {
-  const { reason, detail } = wrongVersion(theirs, own);
-  const step = rejected(reason, detail);
-  return theirs < own ? { ...step, otherVersion: theirs } : step;
-}
-
-/** The identity as it is sent in `version`. */
-function fieldsIn(version: number, identity: PeerIdentity): PeerIdentity {
-  const all = identityFields(identity);
-  const {
-    features: _features,
-    featuresOf: _hold,
-    asksForTokens: _asks,
-    zone: _zone,
-    ...first
-  } = all;
-  return version === oldestVersion ? first : all;
 }

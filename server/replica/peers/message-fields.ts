@@ -12,7 +12,7 @@ export const entryDataBytesMax = payloadBytesMax - 256;
 export const termMax = 2 ** 48;
 /**
  * Largest index. The log of a shard begins at a large one. The limit is well below 2^53, so that the following indexes are safe
- * integers too. Versions without shards accept at most 2^48.
+ * integers too.
  */
 export const indexMax = 2 ** 53 - 2 ** 40;
 

@@ -62,7 +62,8 @@ type State =
       /** The shared secret of this connection. Null if this node has no secret. */
       readonly secret: Uint8Array | null;
       readonly deadline: Timer;
-      readonly attempt: Attempt;
+      /** The number of secrets that this host has rejected before. */
+      readonly refusedSecrets: number;
     }
   | {
       readonly kind: "connected";
@@ -74,22 +75,8 @@ type State =
       readonly sinceMs: number;
     };
 
-/** What was tried on one host before. */
-interface Attempt {
-  /** The peer has asked for another version of the protocol. */
-  readonly isOtherVersion: boolean;
-  /** The number of secrets that the peer has refused. */
-  readonly refusedSecrets: number;
-}
-
-const firstAttempt: Attempt = { isOtherVersion: false, refusedSecrets: 0 };
-
 type Dialing = State & { readonly kind: "dialing" };
 type Rejected = HandshakeStep & { readonly state: "rejected" };
-
-const changedVersion =
-  "the peer has named two different versions of the peer protocol; check whether a program between the nodes changes " +
-  "what they send";
 
 const closed: State = { kind: "closed" };
 const pingFrame: FramePieces = [emptyFrame, new Uint8Array(0), null];
@@ -112,11 +99,6 @@ export class Outbound {
   #isBlocked = false;
   #dropped = 0;
   #isEnded = false;
-  /**
-   * The version of the peer protocol that the peer has asked for, because it logs a warning for each attempt in a version
-   * that it does not support. Null stands for the newest one.
-   */
-  #version: number | null = null;
   /** The position of the secret that the peer has accepted. */
   #secretAt = 0;
 
@@ -213,7 +195,7 @@ export class Outbound {
     void lookUp(name).then(go);
   }
 
-  #dialHost(host: string, otherHosts: readonly string[], attempt = firstAttempt): void {
+  #dialHost(host: string, otherHosts: readonly string[], refusedSecrets = 0): void {
     const { clock, handshake, limits, random, sockets, to } = this.#options;
     const all = this.#options.secrets();
     const secret = all[this.#secretAt % all.length] ?? null;
@@ -222,7 +204,6 @@ export class Outbound {
       to,
       nonce: random.bytes(nonceBytes),
       secrets: secret === null ? [] : [secret],
-      ...(this.#version === null ? {} : { version: this.#version }),
     });
     const socket: RuntimeSocket = sockets.dial(
       { host, port: this.address.port },
@@ -236,7 +217,15 @@ export class Outbound {
       },
     );
     const deadline = clock.after(limits.handshakeMs, () => this.#lose(socket, "ETIMEDOUT"));
-    const dialing = { host, otherHosts, socket, handshake: meeting, secret, deadline, attempt };
+    const dialing = {
+      host,
+      otherHosts,
+      socket,
+      handshake: meeting,
+      secret,
+      deadline,
+      refusedSecrets,
+    };
     this.#state = { kind: "dialing", ...dialing };
   }
 
@@ -369,31 +358,18 @@ export class Outbound {
     events.connected(step.peer);
   }
 
-  /** Tries another version or another secret if that may help. */
-  #rejected({ socket, host, otherHosts, attempt }: Dialing, step: Rejected): void {
+  /** Tries another secret if that may help. */
+  #rejected({ socket, host, otherHosts, refusedSecrets }: Dialing, step: Rejected): void {
     const { events, secrets, to } = this.#options;
-    const { rejection, identity, isTheirs = false, otherVersion } = step;
-    if (otherVersion !== undefined && !attempt.isOtherVersion) {
-      this.#version = otherVersion;
-      this.#drop();
-      this.#dialHost(host, otherHosts, { ...attempt, isOtherVersion: true });
-      return;
-    }
-    const refusedSecrets = attempt.refusedSecrets + 1;
-    if (rejection.reason === "wrongSecret" && !isTheirs && refusedSecrets < secrets().length) {
+    const { rejection, identity, isTheirs = false } = step;
+    if (rejection.reason === "wrongSecret" && !isTheirs && refusedSecrets + 1 < secrets().length) {
       this.#secretAt++;
       this.#drop();
-      this.#dialHost(host, otherHosts, { ...attempt, refusedSecrets });
+      this.#dialHost(host, otherHosts, refusedSecrets + 1);
       return;
     }
-    const isForced = otherVersion !== undefined;
-    if (isForced) this.#version = null;
     this.#lose(socket, "rejected");
-    events.rejected(to, {
-      rejection: isForced ? { reason: "wrongVersion", detail: changedVersion } : rejection,
-      identity,
-      isTheirs,
-    });
+    events.rejected(to, { rejection, identity, isTheirs });
   }
 
   #readPongs(state: State & { kind: "connected" }, chunk: Uint8Array): void {

@@ -10,7 +10,7 @@ import {
   type DialerOptions,
   type HandshakeStep,
 } from "../../../server/replica/peers/handshake.ts";
-import { nonceBytes } from "../../../server/replica/peers/handshake-bytes.ts";
+import { encodeHello, nonceBytes } from "../../../server/replica/peers/handshake-bytes.ts";
 import type { PeerRejection } from "../../../server/replica/members/rejection-reasons.ts";
 import { judgePeer } from "../../../server/replica/members/formation.ts";
 import { must } from "../../../server/base/assert.ts";
@@ -103,9 +103,9 @@ function greet(d: DialerHandshake, hello: Uint8Array): HandshakeStep {
 function sealedBy(
   key: Uint8Array,
   a: AcceptorHandshake,
-  { json, version }: { json: string; version?: number },
+  { json }: { json: string },
 ): HandshakeStep {
-  const { hello } = dialer(version === undefined ? {} : { version });
+  const { hello } = dialer();
   const greeted = a.receive(hello);
   assert.ok(greeted.send);
   const body = new TextEncoder().encode(json);
@@ -149,16 +149,12 @@ test("without a secret on both sides they meet too", () => {
 });
 
 test("another secret: both sides say so, and neither shows who it is", () => {
-  for (const other of [null, new TextEncoder().encode("another")]) {
-    const { dialed, accepted } = meet(
-      dialer({ secrets: other === null ? [] : [other] }),
-      acceptor(),
-    );
-    assertRejected(dialed, "wrongSecret");
-    assertRejected(accepted, "wrongSecret");
-    if (dialed.state === "rejected") assert.is(dialed.identity, null);
-    assert.is(accepted.send?.byteLength, 34);
-  }
+  const secrets = [new TextEncoder().encode("another")];
+  const { dialed, accepted } = meet(dialer({ secrets }), acceptor());
+  assertRejected(dialed, "wrongSecret");
+  assertRejected(accepted, "wrongSecret");
+  if (dialed.state === "rejected") assert.is(dialed.identity, null);
+  assert.is(accepted.send?.byteLength, 34);
 });
 
 test("a forged MAC is rejected, and its JSON is not even parsed", () => {
@@ -288,22 +284,6 @@ test("each side learns which features the other one knows", () => {
   if (accepted.state === "accepted") assert.equal(accepted.peer, withFeatures(1));
 });
 
-/** The identity in what a side has sent: a length, JSON and a MAC. */
-const jsonIn = (sealed: Uint8Array): unknown =>
-  JSON.parse(new TextDecoder().decode(sealed.subarray(2, -32)));
-
-test("a dialer of version 1 is answered in version 1, without fields that it would refuse", () => {
-  const identity = { ...identityOf(2), features: ["a"] };
-  const a = acceptor({ identity: () => identity });
-  const answer = must(sealedBy(secret, a, { json: jsonOf(), version: 1 }).send, "an answer");
-  assert.equal(jsonIn(answer), { accepted: true, identity: identityOf(2) });
-  const hello = acceptor().receive(dialer({ version: 1 }).hello).send;
-  assert.equal([...must(hello, "a hello").subarray(4, 6)], [0, 1]);
-  const d = dialer({ version: 1, identity: () => ({ ...identityOf(1), features: ["a"] }) });
-  const greeted = d.receive(dialer({ version: 1 }).hello);
-  assert.equal(jsonIn(must(greeted.send, "an identity")), { to: 2, identity: identityOf(1) });
-});
-
 test("with another certificate in between, the two do not believe each other", () => {
   const shown = new TextEncoder().encode("another certificate");
   const { dialed, accepted } = meet(dialer(), acceptor(), { shown });
@@ -311,16 +291,18 @@ test("with another certificate in between, the two do not believe each other", (
   assertRejected(dialed, "wrongSecret");
 });
 
-test("an acceptor that supports TLS does not let a dialer continue without it", () => {
-  for (const version of [1, 2]) {
-    const { dialed } = meet(dialer({ version }), acceptor());
-    assertRejected(dialed, "wrongVersion");
-    if (dialed.state === "rejected") assert.is(dialed.otherVersion, 3);
-    const [d, a] = [dialer({ version }), acceptor()];
-    const hello = must(a.receive(d.hello).send, "a hello").slice();
-    // A program in between removes the mark.
-    hello[hello.length - 1] = 0;
-    assertRejected(a.receive(must(d.receive(hello).send, "an identity")), "wrongSecret");
+test("a node with a secret meets no node without one, and both sides say which has it", () => {
+  const [own, theirs] = [/^this node has a shared secret/, /^the peer has a shared secret/];
+  const first = meet(dialer({ secrets: [] }), acceptor());
+  const second = meet(dialer(), acceptor({ secrets: [] }));
+  for (const [step, detail] of [
+    [first.dialed, theirs],
+    [first.accepted, own],
+    [second.dialed, own],
+    [second.accepted, theirs],
+  ] as const) {
+    assertRejected(step, "wrongSecret");
+    if (step.state === "rejected") assert.match(step.rejection.detail, detail);
   }
 });
 
@@ -334,11 +316,15 @@ test("an acceptor with two secrets knows both, and answers with that of the dial
   assertRejected(meet(both, acceptor()).dialed, "wrongSecret");
 });
 
-test("an acceptor that speaks version 1 only is worth another attempt in that version", () => {
-  const answer = dialer({ version: 1 }).hello;
-  const step = dialer().receive(answer);
-  assertRejected(step, "wrongVersion");
-  if (step.state === "rejected") assert.is(step.otherVersion, 1);
+test("a peer of protocol version 1 is rejected with the step of the upgrade", () => {
+  const hello = encodeHello(1, freshNonce());
+  for (const secrets of [[], [secret]]) {
+    for (const step of [dialer({ secrets }).receive(hello), acceptor({ secrets }).receive(hello)]) {
+      assertRejected(step, "wrongVersion");
+      if (step.state === "rejected")
+        assert.match(step.rejection.detail, "upgrade it to 1.4.0 first");
+    }
+  }
 });
 
 test("whoever does not speak the protocol is rejected at the first wrong byte, without an answer", () => {

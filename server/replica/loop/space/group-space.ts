@@ -14,8 +14,6 @@
  *
  * Only the leader decides, so no member ever rejects entries that a commit needs. A suspended voter still votes, and confirms reads.
  *
- * Versions up to 1.0.0 report no allowance, and cannot pass requests on. The disk of such a voter limits the whole group.
- *
  * The data of all replicas of a node grows by at most half of the free space of its low disk, and each log shrinks to fit.
  */
 
@@ -53,7 +51,7 @@ export interface GroupSpaceOptions extends Pick<
   readonly endRequests: () => void;
 }
 
-/** They travel as `ask`, which an earlier version ignores if it does not know the kind. */
+/** They travel as `ask`. */
 export const spaceMessageShape = v.variant("kind", [
   v.object({
     kind: v.literal("allowance"),
@@ -69,11 +67,10 @@ type SpaceMessage = v.InferOutput<typeof spaceMessageShape>;
 
 interface Report {
   readonly room: Room;
-  /** Null from an earlier version. */
-  readonly allowance: Allowance | null;
+  readonly allowance: Allowance;
   /** The member is left behind, and has no pending requests. */
   readonly hasLeft: boolean;
-  /** The disk is full, but the member still stores entries, and applies them in memory. Versions up to 1.2.0 lack the field. */
+  /** The disk is full, but the member still stores entries, and applies them in memory. */
   readonly canFollow?: boolean | undefined;
   /** Ages count in checks and ticks, so that a stall of this process changes nothing. */
   checksLeft: number;
@@ -181,11 +178,9 @@ export class GroupSpace {
     if (hasChanged || hasNewLeader) this.#report();
   }
 
-  /** Takes a `diskReport`, which every version sends. */
+  /** Takes a `diskReport`. A lack of space arrives as an `allowance`, which a node of 1.4.0 sends besides. */
   reported(from: NodeId, room: Room): void {
     if (room === "ok") this.#reports.delete(from);
-    else if (!this.#reports.get(from)?.allowance)
-      this.#keep(from, { room, allowance: null, hasLeft: false });
   }
 
   receive(from: NodeId, message: SpaceMessage): void {
@@ -222,7 +217,8 @@ export class GroupSpace {
     // The leader may have become a voter after this replica was left behind.
     for (const id of new Set([...raft.voters, leaderId ?? self])) {
       if (id === self) continue;
-      if (room !== "ok")
+      if (room === "ok") network.send(id, { type: "diskReport", room });
+      else
         this.#send(id, {
           kind: "allowance",
           room,
@@ -230,7 +226,6 @@ export class GroupSpace {
           hasLeft,
           ...(canFollow && { canFollow }),
         });
-      network.send(id, { type: "diskReport", room });
     }
     network.flush();
   }
@@ -254,12 +249,11 @@ export class GroupSpace {
 
   /** "full" if every command is rejected. Null if there is enough space. */
   get shortage(): Shortage | "full" | null {
-    const { disk, raft } = this.#options;
+    const { disk } = this.#options;
     if (this.#haveAllRoom || this.awaitsSuccessor) return null;
-    const ofEarlier = raft.voters.filter((id) => this.#reports.get(id)?.allowance === null);
-    const rooms = [this.#majorityRoom, ...ofEarlier.map((id) => this.#roomOf(id))];
-    if (rooms.includes("full")) return "full";
-    return rooms.includes("low") ? disk.shortage : null;
+    const room = this.#majorityRoom;
+    if (room === "full") return "full";
+    return room === "low" ? disk.shortage : null;
   }
 
   /** Whether this replica leads, and accepts all writes although a member lacks space. */
@@ -281,7 +275,7 @@ export class GroupSpace {
   keepsLogFor(id: NodeId, { isSuspended }: Progress): boolean {
     const { disk, machine } = this.#options;
     const report = this.#reports.get(id);
-    if (!isSuspended || !report?.allowance) return true;
+    if (!isSuspended || report === undefined) return true;
     if (report.room === "full") return disk.own === "ok";
     return machine.dataBytes > report.allowance.dataBytes;
   }
@@ -336,7 +330,7 @@ export class GroupSpace {
   #isSpent(id: NodeId, progress: Progress | undefined): boolean {
     const { machine, raft } = this.#options;
     const report = this.#reports.get(id);
-    if (!report?.allowance || progress === undefined) return false;
+    if (report === undefined || progress === undefined) return false;
     // While most disks are low, few entries are written, and no other node would serve the requests better.
     if (report.room === "full")
       return report.canFollow !== true || progress.isSuspended || this.#majorityRoom === "ok";

@@ -111,9 +111,12 @@ test("little room on most disks refuses puts on every node; deletes and reads go
   }
 });
 
-test("the low disk of an earlier version stops additions until its report ends, also after a stall", () => {
+test("low disks stop additions until their reports end, also after a stall", () => {
   const { nodes, leader } = started();
-  nodes.deliver(leader, other(nodes, leader), { type: "diskReport", room: "low" });
+  const allowance = { dataBytes: 1 << 20, usableBytes: 1 << 20 };
+  const body = encodeJson({ kind: "allowance", room: "low", hasLeft: false, allowance });
+  for (const id of nodes.ids.filter((each) => each !== leader))
+    nodes.deliver(leader, id, { type: "ask", requestId: 0, body });
   assert.equal(answered(nodes, nodes.put(leader, "b", "2")), refused);
   nodes.time.nowMs += 60_000;
   nodes.time.run(100);
@@ -182,7 +185,11 @@ test("a suspended voter reports to a leader that has joined without its knowledg
   const { nodes, poor } = outgrown(30);
   const [replica, newcomer] = [nodes.replica(poor), nodeId(4)];
   const sent = new Set<string>();
-  nodes.onMessage = (_, to, { type }) => (to === newcomer && sent.add(type), "lost");
+  nodes.onMessage = (_, to, message) => {
+    const isReport = message.type === "ask" && Buffer.from(message.body).includes("allowance");
+    if (to === newcomer) sent.add(isReport ? "allowance" : message.type);
+    return "lost";
+  };
   const ofLeader = { term: term(replica.leadership.term + 1), commitIndex: index(0) };
   const body = encodeJson({ kind: "leave", term: ofLeader.term, isSuspended: true });
   for (let beat = 0; beat < 20; beat++) {
@@ -191,7 +198,7 @@ test("a suspended voter reports to a leader that has joined without its knowledg
     replica.receive(newcomer, { type: "ask", requestId: 0, body }, "new");
     nodes.time.run(500);
   }
-  assert.ok(sent.has("diskReport"));
+  assert.ok(sent.has("allowance"));
   assert.not(sent.has("readIndex"), "it is still suspended");
 });
 
