@@ -1,6 +1,6 @@
 /**
- * All limits of a node: times, sizes and numbers. `/v1/status` shows them by name, so names are never
- * changed. `npm run reference` copies the values and their comments into `docs/reference/limits.md`.
+ * All limits of a node: times, sizes and numbers. `/v1/status` shows them by name, so a name of the manual never
+ * changes. `npm run reference` copies those that concern users, with their comments, into `docs/reference/limits.md`.
  */
 
 import {
@@ -169,8 +169,6 @@ const defaults = {
   historyBytesMax: 1_000_000_000,
   /** Maximum part of the disk for the history. */
   historyDiskPercent: 10,
-  /** 1: history beyond a tenth of the disk leaves the room for one backup. 0: it may take that room. */
-  historyBackupRoom: 1,
   /** Changes after which a file of the history is complete. Its index is in memory until then. */
   historySegmentChanges: 16_384,
   /** Bytes of replaced rows that are copied into the history before other work gets a turn. */
@@ -316,15 +314,6 @@ export function flushLimitsOf(
     flushPages: Math.floor(part * flushPages),
   };
 }
-
-/** The limits as `/v1/status` shows them. Programs may read names that earlier versions had, so these stay. */
-export const shownLimits = (limits: Limits): Readonly<Record<string, number>> => ({
-  ...limits,
-  commitBytes: limits.flushBytes,
-  commitMs: limits.flushMs,
-  commitPages: limits.flushPages,
-  commitRows: limits.flushRows,
-});
 
 /** The limits for the Raft core. It counts time in ticks. */
 export const raftLimits = (limits: Limits) =>

@@ -41,7 +41,6 @@ export interface Kind<S = unknown, M = unknown> extends CodeOptions<unknown> {
   /** The other kinds to which methods send messages, and the queues to which they add jobs. */
   readonly sendsTo?: readonly string[];
   readonly timeoutMs?: number;
-  readonly earlyEnd?: boolean;
 }
 
 /** The kinds of a service. Their methods are called with what a client sends. */
@@ -74,8 +73,6 @@ export interface KindOptions<Schemas, S = object> extends CodeOptions<Partial<S>
   readonly sendsTo?: readonly string[];
   /** A node ends a method that runs longer, from 10ms to 1h. Default: 5s. */
   readonly timeout?: Duration;
-  /** Has no effect: no run is ended before its `timeout`. */
-  readonly earlyEnd?: boolean;
 }
 
 /**

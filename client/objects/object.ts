@@ -65,16 +65,13 @@ function checkedOptions(
   if (!isRecord(options)) {
     throw new TypeError(`the options of ${name} are not an object; use { args, sendsTo }`);
   }
-  const { args, sendsTo, version, migrate, timeout, earlyEnd, restoreDefaults, ...others } =
-    options;
+  const { args, sendsTo, version, migrate, timeout, restoreDefaults, ...others } = options;
   const [other] = Object.keys(others);
   if (other !== undefined) {
     throw new TypeError(
-      `there is no option \`${other}\` of ${name}; the options are args, sendsTo, version, migrate, restoreDefaults, timeout, earlyEnd`,
+      `there is no option \`${other}\` of ${name}; the options are args, sendsTo, version, migrate, restoreDefaults, timeout`,
     );
   }
-  if (earlyEnd !== undefined && typeof earlyEnd !== "boolean")
-    throw new TypeError(`\`earlyEnd\` of ${name} must be true or false`);
   if (restoreDefaults !== undefined && typeof restoreDefaults !== "boolean")
     throw new TypeError(`\`restoreDefaults\` of ${name} must be true or false`);
   if (sendsTo !== undefined && !isListOf(sendsTo, isName)) {
@@ -86,7 +83,6 @@ function checkedOptions(
     ...(sendsTo === undefined ? {} : { sendsTo: [...sendsTo] }),
     ...checkedVersion(name, version, migrate),
     ...(timeout === undefined ? {} : { timeoutMs: checkedTimeoutMs(name, timeout) }),
-    ...(earlyEnd === undefined ? {} : { earlyEnd }),
     ...(restoreDefaults === undefined ? {} : { restoreDefaults }),
   };
 }

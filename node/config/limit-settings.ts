@@ -26,7 +26,6 @@ const settable = {
   pendingWritesMax: { min: 16, max: 1_000_000 },
   pendingReadsMax: { min: 16, max: 1_000_000 },
   diskFreeBytesMin: { min: 1 << 20, max: 2 ** 50 },
-  historyBackupRoom: { min: 0, max: 1 },
 } as const satisfies Partial<Record<keyof Limits, Bounds>>;
 
 interface HttpSetting extends Bounds {

@@ -104,9 +104,65 @@ function limits(): { name: string; value: number; meaning: string }[] {
     .concat({ name: "promptLineBytesMax", value: lineBytesMax, meaning });
 }
 
+/** The manual leaves these out, because users cannot set them by name, and no request meets them. */
+const internalLimits: readonly string[] = [
+  "tickMs",
+  "compareMs",
+  "countRowsMax",
+  "listGoneMax",
+  "deadlinesMax",
+  "expiredPerEntry",
+  "appendBytesMax",
+  "inflightMessagesMax",
+  "inflightBytesMax",
+  "inboxMessagesMax",
+  "catchUpTickBytes",
+  "applyBytesMax",
+  "flushBytes",
+  "flushMs",
+  "flushPages",
+  "flushRows",
+  "flushChanges",
+  "checkpointBytes",
+  "checkpointIdleMs",
+  "flushFactor",
+  "shrinkTickBytes",
+  "shrinkBytes",
+  "diskReserveBytes",
+  "diskCheckMs",
+  "historyMs",
+  "historyBytesMax",
+  "historyDiskPercent",
+  "historyTurnBytes",
+  "historySegmentChanges",
+  "logEntriesMax",
+  "logTailBytesMin",
+  "logBytesMax",
+  "snapshotChunkBytes",
+  "snapshotWindowBytes",
+  "snapshotTickBytes",
+  "snapshotLeisureBytes",
+  "snapshotTickSteps",
+  "snapshotTickMs",
+  "snapshotTransfersMax",
+  "snapshotRetryMs",
+  "snapshotTimeoutMs",
+  "snapshotKeptMs",
+  "snapshotSaveMs",
+  "snapshotResumeMs",
+  "caughtUpEntries",
+  "knockKeptMs",
+  "takeInMs",
+  "admissionDelayMs",
+  "admissionIntervalMs",
+  "admissionInFlightMin",
+  "httpStreamsMax",
+  "httpReadingBytesMax",
+];
+
 const fixedLimitRows = (): DeclaredRow[] =>
   limits()
-    .filter(({ name }) => !(name in settableLimits))
+    .filter(({ name }) => !(name in settableLimits) && !internalLimits.includes(name))
     .map(({ name, value, meaning }) => ({
       Name: code(name),
       Value: quantity(name, value),

@@ -441,7 +441,7 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
       if (!this.#hasNamedBackupRoom)
         warn(
           "the history has no room to grow, because one backup must fit on the disk, so new changes replace the oldest ones; " +
-            "to keep all that --history allows, enlarge the disk, or let the history take that room with --limits historyBackupRoom=0",
+            "to keep all that --history allows, enlarge the disk",
         );
       this.#hasNamedBackupRoom = true;
       if (addedBytes - this.#settledBytes < newBytes) return false;

@@ -18,7 +18,7 @@ onSmallDisks(
     const { node } = must(places[0], "the node exists");
     const { historyBytes, totalBytes } = await figuresOf(node);
     assert.ok(historyBytes > totalBytes / 10, `${historyBytes}`);
-    assert.match(node.process.stderr, "historyBackupRoom=0");
+    assert.match(node.process.stderr, "one backup must fit on the disk");
   },
 );
 

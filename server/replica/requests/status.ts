@@ -3,7 +3,7 @@
 import { featuresByMember } from "../members/features.ts";
 import type { PlannedMember } from "../members/formation.ts";
 import type { PeerIdentity } from "../../protocol/peer-identity.ts";
-import { shownLimits, type Limits } from "../../limits.ts";
+import type { Limits } from "../../limits.ts";
 import type { Replica } from "../loop/replica.ts";
 import { sourceId } from "../loop/leadership.ts";
 import type { Clock } from "../../ports.ts";
@@ -54,7 +54,7 @@ export function statusOf(
 ): Status {
   const { self, version, gitCommit = null, limits, otherLimits, clock } = options;
   const uptimeSeconds = Math.floor((clock.monotonicMs() - startMs) / 1000);
-  const shown = { ...shownLimits(limits), ...otherLimits };
+  const shown = { ...limits, ...otherLimits };
   const common = {
     nodeId: self,
     version,

@@ -106,7 +106,7 @@ test("a variable takes precedence, and wrong settings are rejected by name", () 
     assert.throws(() => guardSettings({ methodTimeout }, {}), /`methodTimeout` must be .*"off"/);
   assert.throws(() => guardSettings({}, { KV_METHOD_TIMEOUT: "30" }), /KV_METHOD_TIMEOUT must/);
   assert.throws(() => guardSettings({}, { KV_EXIT_IN_METHOD: "1" }), /"throw" or "allow"/);
-  assert.throws(() => object("x", {}, {}, { earlyEnd: "no" as never }), /must be true or false/);
+  assert.throws(() => object("x", {}, {}, { earlyEnd: true } as never), /no option `earlyEnd`/);
 });
 
 scenario("above a quota, a suspected method still gets its turn", async (scope) => {

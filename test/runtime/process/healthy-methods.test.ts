@@ -36,7 +36,7 @@ const doc = object(
     },
     seen: ({ state }) => state.seen,
   },
-  { timeout: "1m", earlyEnd: true },
+  { timeout: "1m" },
 );
 
 scenario("concurrent slow calls run once each, and to their end", async (scope) => {

@@ -339,11 +339,11 @@ export class DiskMonitor implements DiskShare {
 
   /** Returns the bytes that the history has deleted. */
   #fitHistory(spareBytes: number): number {
-    const { history, limits, shared } = this.#options;
+    const { history, shared } = this.#options;
     if (history === undefined) return 0;
     const [{ bytes }, room] = [history, shared?.diskRoom];
     room?.historyAdded(Math.max(0, bytes - this.#fittedBytes));
-    const besideBackup = limits.historyBackupRoom > 0 && this.#hasTicked && room?.besideBackup;
+    const besideBackup = this.#hasTicked && room?.besideBackup;
     history.fit({
       spareBytes,
       totalBytes: this.#totalBytes,

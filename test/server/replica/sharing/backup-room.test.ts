@@ -249,8 +249,8 @@ test("a backup of little data says nothing about later data", async () => {
 });
 
 test("the history leaves room only for a backup that fits beside a tenth of the disk", () => {
-  const historyMbBeside = (dataMb: number, limits = {}) => {
-    const node = new SmallNode(499, limits);
+  const historyMbBeside = (dataMb: number) => {
+    const node = new SmallNode(499);
     node.space.measure = () => ({ freeBytes: node.freeMb * mb, totalBytes: 1_000 * mb });
     node.replica(dataMb).monitor.tick(0);
     return node.historyBytesMax / mb;
@@ -259,7 +259,6 @@ test("the history leaves room only for a backup that fits beside a tenth of the 
     [100, 390, 410].map((dataMb) => historyMbBeside(dataMb)),
     [360, 100, Infinity],
   );
-  assert.is(historyMbBeside(100, { historyBackupRoom: 0 }), Infinity);
 });
 
 test("an upload harms nothing, and is recalled at half of the watermark", () => {
