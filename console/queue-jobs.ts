@@ -29,7 +29,7 @@ export interface ListedJob extends JobValue {
   readonly priority: number;
   /** The time until it is due, or until its lease ends. Negative if that has passed. Missing for a failed job. */
   readonly dueInMs?: number;
-  /** The wall time of its failure. Version 1.0.0 has not stored it. */
+  /** The wall time of its failure. A stored job may lack it. */
   readonly endedAtMs?: number;
   readonly error?: string;
   readonly group?: string;

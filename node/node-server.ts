@@ -527,8 +527,7 @@ export class NodeServer {
   #retired(reason: string): void {
     const groups = this.#directory?.replicas.groups() ?? [];
     const advice = removedAdvice(this.shards.catalog.table.current, this.id, groups);
-    // A node of an earlier version adds advice of its own, which would delete the replicas.
-    const detail = `${reason.replace(": delete it to join as a new member", "")}: ${advice}`;
+    const detail = `${reason}: ${advice}`;
     if (!this.#hasServed) {
       this.#options.failed(new DirectoryRemoved(`${this.#config.directory}: ${detail}`));
       return;

@@ -134,7 +134,7 @@ export function prepareNode(
     address: hasPort ? `${host}:${port}` : null,
     isSingle,
     stop: () => {
-      // Released programs expect `aborted` from the watches of other nodes.
+      // Programs of 1.4.0 expect `aborted` from the watches of other nodes.
       local.isReplaced = isSingle;
       return started.then(stop, () => {});
     },

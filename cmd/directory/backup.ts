@@ -67,7 +67,7 @@ async function toStandardOutput(options: BackupOptions): Promise<Report> {
   }
   return withTemporaryFile(async (path) => {
     await downloadBackup(options, path);
-    const summary = await verified(options, path).catch((error: unknown) => {
+    const summary = await verified(path).catch((error: unknown) => {
       throw explainError(error, path);
     });
     for await (const chunk of createReadStream(path)) {
@@ -103,7 +103,7 @@ export async function toBackupFile(
   const pause = pausesForSignals();
   return withTemporaryFile(async (temporary) => {
     await fill(temporary);
-    const [summary, ...more] = await verified(options, temporary);
+    const [summary, ...more] = await verified(temporary);
     // Handles a signal that has arrived during the verification.
     await pause();
     // Another process may have created the file in the meantime.
@@ -205,13 +205,9 @@ async function* receivedFrom<T>(host: string, chunks: AsyncIterable<T>): AsyncGe
 }
 
 /** Verifies every page and row. Returns a summary of the content, with a line for each further group. */
-async function verified({ keyspaces }: BackupTarget, path: string): Promise<string[]> {
+async function verified(path: string): Promise<string[]> {
   const place = { disk: new NodeDisk(), driver: await loadSqlite(), path };
   const file = new BackupParts({ ...place, unpackIn: dirname(dirname(path)) });
-  // Nodes of earlier versions ignore the selection.
-  const lacking = keyspaces.find((name) => !file.parts.some(({ keyspace }) => keyspace === name));
-  if (lacking !== undefined)
-    throw new StartError(`the node has no keyspace ${lacking}; its version has no keyspaces`);
   const lines: string[] = [];
   for (const part of file.parts) {
     await file.read(part, ({ head: { applied, clusterId } }, rowCount) => {

@@ -5,7 +5,6 @@ import { resolve } from "node:path";
 import { inDirectory } from "../../node/directory/node-directory.ts";
 import { StartError, UsageError } from "../../node/process/exit.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
-import { olderNodeText } from "../../server/features/keyspaces/operations.ts";
 import {
   afterOldNodes,
   cutObstacle,
@@ -146,7 +145,7 @@ export async function refusalBeforeUpload(
 }
 
 const cannotAge =
-  "the asked node runs an older version, which cannot subtract the age of the backup from times to live; upgrade it, or add --keep-ttls";
+  "the asked node runs 1.4.0, which cannot subtract the age of the backup from times to live; upgrade it, or add --keep-ttls";
 
 interface UploadedPart {
   readonly bytes: () => AsyncIterable<Uint8Array>;
@@ -161,7 +160,6 @@ export async function restorePart(
   { bytes, size, revision }: UploadedPart,
 ): ReturnType<typeof sendRestore> {
   const asked = { ...values, upload: randomUUID() };
-  // A node of an earlier version rejects `revision`, and never asks to wait.
   const chosen = await afterOldNodes({ store: { signalAfter }, tell }, (isRepeated) =>
     firstReady(endpoints, async (node) => {
       const checked = await sendRestore(node, {
@@ -177,7 +175,7 @@ export async function restorePart(
   );
   if (!chosen.ok) {
     const isOlder = chosen.code === "bad_request" && chosen.detail.includes("madeMs");
-    const detail = isOlder ? cannotAge : (olderNodeText(chosen) ?? chosen.detail);
+    const detail = isOlder ? cannotAge : chosen.detail;
     return notApplied({ ...chosen, detail });
   }
   const { node } = chosen;

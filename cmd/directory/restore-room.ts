@@ -2,8 +2,7 @@
  * Predicts what a restore does to the disk of one node, by the levels that the node obeys (`server/store/disk-levels.ts`).
  *
  * The size of a replica is known only within bounds. A restore is sure to fit if the upper bound does. Otherwise it could delete
- * the history and then fail, so it is tried only if the lower bound leaves the whole watermark beside the upload. Version 1.3.0
- * needed that much, so each restore that worked there is still tried.
+ * the history and then fail, so it is tried only if the lower bound leaves the whole watermark beside the upload.
  */
 
 import {

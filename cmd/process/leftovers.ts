@@ -15,8 +15,6 @@ import { flockDirectory } from "../../storage/disk/flock.ts";
 
 const scopeFile = "kv-lock-scope";
 const directoryName = /^\.?kv-\w{6}$/;
-/** Before 1.4.0, `kv backup` wrote such a file, without a lock. */
-const partName = /^\..+\.[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\.part$/;
 const warningAgeMs = 3_600_000;
 
 /** The paths that this process has warned of. */
@@ -41,16 +39,15 @@ export function lockTemporaryDirectory(directory: string): () => void {
 /** Looks only at the files of this user that are directly in `parent`. Never throws. */
 export function removeLeftovers(parent: string, warn = printStderr): void {
   for (const name of ignoringErrors(() => readdirSync(parent)) ?? []) {
-    if (!directoryName.test(name) && !partName.test(name)) continue;
-    ignoringErrors(() => removeOrWarn(join(parent, name), partName.test(name), warn));
+    if (directoryName.test(name)) ignoringErrors(() => removeOrWarn(join(parent, name), warn));
   }
 }
 
-function removeOrWarn(path: string, isPart: boolean, warn: (text: string) => void): void {
+function removeOrWarn(path: string, warn: (text: string) => void): void {
   const found = lstatSync(path);
   if (found.uid !== (process.getuid?.() ?? found.uid) || found.isSymbolicLink()) return;
   // The read throws if kv has not made the directory, or has not locked it yet.
-  const isInScope = !isPart && readFileSync(join(path, scopeFile), "utf8") === scopeOf(path);
+  const isInScope = readFileSync(join(path, scopeFile), "utf8") === scopeOf(path);
   const lock = isInScope ? flockDirectory(path) : "unavailable";
   if (lock === "held") return;
   if (lock !== "unavailable") {

@@ -71,7 +71,7 @@ async function withValue(
   const source = file ?? (isNamed || isPiped ? standardInputName : null);
   if (source === null) return words;
   const bytes = await readInput(source, { purpose: "a value", bytesMax: valueBytesMax });
-  // The first released version stored the dash, and its scripts have no other sign of the change.
+  // A script that means a dash would otherwise store an empty value without a sign.
   if (isNamed && bytes.length === 0) printStderr(emptyInput);
   return [...words.slice(0, before), bytes, ...more];
 }

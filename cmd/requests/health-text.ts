@@ -23,9 +23,9 @@ export interface Health {
   readonly warnings?: readonly string[];
   /** Present if self-repair or an archive has something to say, and the token may see it. */
   readonly notes?: readonly string[];
-  /** The findings that call nodes down. Absent for a node of 1.0.0 or earlier. */
+  /** The findings that call nodes down. Absent if the token may not see the findings. */
   readonly down?: readonly DownLine[];
-  /** The findings of each line. Absent for a node of 1.1.0 or earlier. */
+  /** The findings of each line. Absent if the token may not see them. */
   readonly lines?: KeyspaceHealth["lines"];
 }
 
@@ -87,28 +87,14 @@ function withOtherKeyspaces(line: Line, witnessed: readonly Line[]): Line {
   const isBehind = [...line.findings.values()].some(
     ({ cause, keyspace }) => cause === "replica_behind" && keyspace === "default",
   );
-  const text = /^keyspace default(: .*)/.exec(line.text)?.[1];
-  const wider = witnessed.find((other) =>
-    areIdentified(other, line)
-      ? isBehind && other.findings.size > line.findings.size && covers(other, line)
-      : text !== undefined && other.text.endsWith(text) && /^[^:]* default[ ,:]/.test(other.text),
+  if (!isBehind) return line;
+  const wider = witnessed.find(
+    (other) => other.findings.size > line.findings.size && covers(other, line),
   );
   return wider ? { ...wider, kind: line.kind } : line;
 }
 
-/** Nodes of 1.0.0 and earlier send findings only as sentences, in these words. */
-const releasedWords = /nodes? (\d+(?:, \d+)*)(?: and \d+ more)? (?:is|are) down/g;
-
-const downLinesOf = ({ down, problems = [], warnings = [] }: Health): readonly DownLine[] =>
-  down ??
-  [...problems, ...warnings].flatMap((line) =>
-    [...line.matchAll(releasedWords)].map(([, ids = ""]) => ({
-      line,
-      nodes: ids.split(", ").map(Number),
-    })),
-  );
-
-const downFor = (health: Health): number[] => downLinesOf(health).flatMap(({ nodes }) => nodes);
+const downFor = ({ down = [] }: Health): number[] => down.flatMap(({ nodes }) => nodes);
 
 /** A disconnected node takes the other nodes for down. An operator who believes it would restart the nodes that work. */
 function withoutContradicted(health: Health, witnesses: readonly Health[]): Health {
@@ -116,10 +102,8 @@ function withoutContradicted(health: Health, witnesses: readonly Health[]): Heal
     (id) => 2 * witnesses.filter((each) => downFor(each).includes(id)).length < witnesses.length,
   );
   if (contradicted.length === 0) return health;
-  const { endpoint, problems = [], warnings = [] } = health;
-  const doubted = downLinesOf(health).filter(({ nodes }) =>
-    nodes.some((id) => contradicted.includes(id)),
-  );
+  const { endpoint, down = [], problems = [], warnings = [] } = health;
+  const doubted = down.filter(({ nodes }) => nodes.some((id) => contradicted.includes(id)));
   const holds = (text: string): boolean => doubted.every(({ line }) => line !== text);
   const doubt = `${endpoint} cannot reach ${nodesPhrase(contradicted)}, but most ready nodes do not report that; check ${endpoint} and its network first`;
   return {

@@ -99,7 +99,7 @@ const nonEmpty = ({ problems, warnings, notes, down, lines }: KeyspaceHealth): P
   ...(notes && { notes }),
 });
 
-/** A probe has no token, and gets only the numbers. An older node ignores the parameter. */
+/** A probe has no token, and gets only the numbers. */
 const withFindingsPath = "/readyz?findings=count";
 
 type FindingCounts = Readonly<Record<"problems" | "warnings" | "notes", number>>;

@@ -18,7 +18,6 @@ import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import { partlyApplied, type Result } from "../../server/store/failure.ts";
 import {
   lackOfStandby,
-  messageWarningOf,
   type FollowerInfo,
   type Promoted,
   fullNameOf,
@@ -143,12 +142,11 @@ async function forget(nodes: Nodes, wanted: string): Promise<string[]> {
 /** It warns without a question, because scripts promote too. */
 async function promote(endpoints: readonly string[], flags: PromotionFlags): Promise<Promoted> {
   const before = await sendOperation(nodesAt(endpoints, { timeoutMs: lookMs }), showStandby, {});
-  const early = before.ok ? messageWarningIn(before.answer) : undefined;
+  const early = before.ok ? before.answer.messageWarning : undefined;
   if (early !== undefined) printStderr(`warning: ${early}`);
   const nodes = nodesAt(endpoints, { timeoutMs: promotionMs });
   const force = flags.isForced ? "" : undefined;
-  // `force` includes it, and nodes of earlier versions reject it.
-  const acceptMissing = flags.acceptsMissing && !flags.isForced ? "" : undefined;
+  const acceptMissing = flags.acceptsMissing ? "" : undefined;
   const send = (acceptLoss?: "") =>
     sendOperation(nodes, promoteStandby, { force, acceptMissing, acceptLoss });
   // A node of 1.4.0 rejects `acceptLoss`, and never asks for it.
@@ -159,12 +157,6 @@ async function promote(endpoints: readonly string[], flags: PromotionFlags): Pro
   for (const text of [late, promoted.warning])
     if (text !== undefined) printStderr(`warning: ${text}`);
   return promoted;
-}
-
-/** Nodes of earlier versions do not send `messageWarning`. */
-function messageWarningIn({ messageWarning, shards = [] }: StandbyInfo): string | undefined {
-  const names = new Set(shards.filter(({ shard }) => shard > 0).map(({ keyspace }) => keyspace));
-  return messageWarning ?? (names.size > 0 ? messageWarningOf([...names]) : undefined);
 }
 
 const shown = <T>(json: T, text: (json: T) => string) => ({ json, text: text(json) });
@@ -275,11 +267,9 @@ const shardName = ({ keyspace, shard }: Pick<FollowerInfo, "keyspace" | "shard">
 function progressText(standby: StreamProgress): string {
   const { state, source, copies, receivedBytes, problem, revision } = standby;
   const isFollowing = state === "following";
-  // Nodes of earlier versions do not send `lagKnown`.
-  const lagKnown = standby.lagKnown ?? isFollowing;
   const parts = [
     `${state} ${source.replace(/^http:\/\//, "")}`,
-    behind(standby, { hasData: revision > 0 || isFollowing, isKnown: lagKnown }),
+    behind(standby, { hasData: revision > 0 || isFollowing, isKnown: standby.lagKnown === true }),
     `copied ${counted(copies, "time", "times")}`,
     `received ${(receivedBytes / 1e6).toFixed(1)} MB`,
   ];

@@ -50,10 +50,5 @@ async function askNode(
   const answer = await answered(() => kv.request({ method: "GET", path }));
   if (answer.ok) return { ok: true, nodes: (jsonOf(answer) as { nodes?: number[] }).nodes };
   if (answer.code === "stale") return { ...answer, detail: answer.detail.replace(`${host}: `, "") };
-  // The path needs no token, so only a node that lacks the path asks for one.
-  if (answer.code !== "not_found" && answer.code !== "unauthorized") return answer;
-  return {
-    ...answer,
-    detail: `${host} cannot judge a host or zone; ask a node that is newer than 1.2.0`,
-  };
+  return answer;
 }

@@ -15,15 +15,6 @@ import { RemoteStore, type RemoteOptions } from "../remote/remote-store.ts";
  */
 const withoutRetries = { timeoutMs: 24 * 3_600_000, idempotencyKeys: false };
 
-/** In `default`, released prompts name the field of a failed operation without its path: `key` for `then[0].key`. */
-class DefaultStore extends RemoteStore {
-  override async send(...args: Parameters<RemoteStore["send"]>): ReturnType<RemoteStore["send"]> {
-    const sent = await super.send(...args);
-    if (sent.ok || sent.field === undefined) return sent;
-    return { ...sent, field: sent.field.replace(/^(?:then|else)\[\d+\]\./, "") };
-  }
-}
-
 export function promptStores({ http }: NodeServer) {
   const ask = localFetch(() => http.own.app);
   const options: RemoteOptions = {
@@ -32,6 +23,6 @@ export function promptStores({ http }: NodeServer) {
       port: new LocalRequests(() => http.own.direct),
     },
   };
-  const store = new DefaultStore([localOrigin], { ...options, ...withoutRetries });
+  const store = new RemoteStore([localOrigin], { ...options, ...withoutRetries });
   return { store, keyspaces: { open: keyspaceOpener([localOrigin], options) } };
 }

@@ -18,7 +18,7 @@ import { ServingPrompt } from "./prompt.ts";
 
 export async function runNode(config: NodeConfig): Promise<void> {
   const prompt = new ServingPrompt(config.prompt);
-  // Released versions with a certificate read it again even if they were started in a terminal.
+  // A node with a certificate reads it again even if it was started in a terminal.
   const reloads = prompt.input !== "terminal" && (config.tls !== null || !endsWithTerminal());
   const server = new NodeServer({
     config,

@@ -47,7 +47,7 @@ export function roomVerdict(places: SplitPlaces): RoomVerdict {
     if (count === 0) continue;
     if (room === undefined) {
       warnings.push(
-        `the room on node ${id} is checked only roughly, and its history is not; upgrade or start that node`,
+        `the room on node ${id} is checked only roughly, and its history is not; start that node`,
       );
       continue;
     }

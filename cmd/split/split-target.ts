@@ -210,9 +210,6 @@ export class SplitTarget {
 
   /** A query fails until its index is built. */
   async #untilIndexed(): Warned<object> {
-    const status = await this.#cluster.status();
-    if (status.ok && !status.status.features?.includes("indexes"))
-      return { ok: true, warnings: [] };
     for (let isFirst = true; ; isFirst = false) {
       const listed = await sendOperation(this.#keyspace, listIndexes, {});
       if (!listed.ok) return listed;

@@ -10,7 +10,6 @@ import { operationsMax } from "../../server/state/commands/transaction.ts";
 import { badRequest, type Failure, type Result } from "../../server/store/failure.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { counted } from "../../server/store/format/counted.ts";
-import { renderKey } from "../../server/store/format/terminal-text.ts";
 import type { RemoteStore } from "../remote/remote-store.ts";
 import { listed, listedMax, type Exported } from "./entry.ts";
 
@@ -67,8 +66,6 @@ export class BatchWriter implements Batches {
   readonly #layout: ShardLayout | null;
   /** By shard. */
   readonly #parts = new Map<number, Part>();
-  /** False if a node is too old for `/v1/batch`. */
-  #sendsBytes = true;
   readonly #existing: Existing;
   #skipped = 0;
 
@@ -107,7 +104,7 @@ export class BatchWriter implements Batches {
       [...this.#parts].map(async ([shard, { puts }]) => {
         const replaces = this.#existing === "replace";
         const stored = await (replaces ? this.#send(puts) : this.#sendIfAbsent(puts));
-        if (!stored.ok) return [withDatesExplained(stored, puts)];
+        if (!stored.ok) return [stored];
         const compares = this.#existing === "compare";
         const left = compares
           ? await this.#differingOf(stored.skipped)
@@ -164,30 +161,19 @@ export class BatchWriter implements Batches {
   }
 
   async #sendIfAbsent(puts: readonly Exported[]): Promise<Stored> {
-    if (puts.length > 1) {
-      const stored = await inCalls(this.#store, puts, "*");
-      if (stored.ok || ![...lacksRoute, "not_implemented"].includes(stored.code)) return stored;
-    }
-    // A single value may be too large for a batch of calls, and an older cluster takes no such batch.
-    const skipped: Exported[] = [];
-    for (const put of puts) {
-      const stored = await inTransaction(this.#store, [put], [{ key: put.key, exists: false }]);
-      if (!stored.ok) return stored;
-      skipped.push(...stored.skipped);
-    }
-    return { ok: true, skipped };
+    const [put] = puts;
+    // A single value may be too large for a batch of calls.
+    return put !== undefined && puts.length === 1
+      ? inTransaction(this.#store, puts, [{ key: put.key, exists: false }])
+      : inCalls(this.#store, puts, "*");
   }
 
   async #send(puts: readonly Exported[]): Promise<Stored> {
     if (this.#layout !== null && puts.length > 1) return inCalls(this.#store, puts);
-    const body = this.#sendsBytes ? plainBatchOf(puts) : null;
-    if (body !== null) {
-      const sent = await this.#store.send({ method: "POST", path: "/v1/batch", body }, {});
-      if (sent.ok) return { ok: true, skipped: [] };
-      if (sent.outcome === "unknown" || !lacksRoute.includes(sent.code)) return sent;
-      this.#sendsBytes = false;
-    }
-    return inTransaction(this.#store, puts);
+    const body = plainBatchOf(puts);
+    if (body === null) return inTransaction(this.#store, puts);
+    const sent = await this.#store.send({ method: "POST", path: "/v1/batch", body }, {});
+    return sent.ok ? { ok: true, skipped: [] } : sent;
   }
 }
 
@@ -207,20 +193,6 @@ function differingParts(row: Row, put: Exported): string[] {
     ...(hasSameExpiry ? [] : ["expiry"]),
   ];
 }
-
-/** A node of an earlier version does not know the field of a date. A later node rejects a date until all are upgraded. */
-function withDatesExplained(failure: Failure, puts: readonly Exported[]): Failure {
-  const { code, field = "" } = failure;
-  const isUnknown = code === "bad_request" && field.endsWith(".expiresAt");
-  const dated = puts.find(({ expiresAtMs }) => expiresAtMs !== undefined);
-  if (dated === undefined || !(isUnknown || code === "not_implemented")) return failure;
-  const has = `the key ${renderKey(dated.key)} has a date, which this cluster cannot store`;
-  const advice =
-    "upgrade all nodes to version 1.2.0 or later, without --features-of 1.1.0, or add --hold-dates to use times to live";
-  return { ...failure, code: "conflict", detail: `${has}; ${advice}` };
-}
-
-const lacksRoute: readonly string[] = ["not_found", "method_not_allowed"];
 
 const noBytes = new Uint8Array();
 

@@ -199,7 +199,6 @@ function checked(text: unknown, store: string, name: string): string {
 export const resemblanceNote = (store: Store): string =>
   `read as it is written, because it only resembles a dump of ${store}; ${dumpAdvice}`;
 
-/** In 0.3, `--format json` decoded such a file. */
 export const undecodedWarning = (what: string): string =>
   `warning: --format json takes this ${what} as it is written; ${dumpAdvice}, and --format plain-json omits this warning`;
 

@@ -10,7 +10,7 @@ export type Put = Extract<TransactionOperation, { readonly op: "put" }>;
 
 /**
  * The part of a row that an export has. A null type is written, because a missing one means the default. An export has `ttlMs`
- * beside a date, for `--hold-dates` and for earlier versions. An import stores only one of them.
+ * beside a date, for `--hold-dates`. An import stores only one of them.
  */
 export interface Exported extends Omit<Put, "op"> {
   /** If the key is that of a job: the time until it is due. Negative if it has been due for some time. */

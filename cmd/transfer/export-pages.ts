@@ -27,7 +27,7 @@ export class ExportPages {
   isMixed = false;
   readonly #source: ExportSource;
   /** Whether the pages are read at `#first`. */
-  #isOfInstant: boolean;
+  readonly #isOfInstant: boolean;
   /** The revision that all pages should have. */
   #first: number | undefined;
 
@@ -44,19 +44,13 @@ export class ExportPages {
 
   /** Throws a `StoreRefused`. */
   async pageAfter(after: string | null): Promise<RowPage> {
-    const { store, prefix, revision: asked } = this.#source;
+    const { store, prefix } = this.#source;
     const { revision } = this;
     const at = revision === undefined ? {} : { revision };
     const page = await store.list({ prefix, after, limit: pageRowsMax, ...at });
-    if (page.ok) {
-      this.#first ??= page.revision;
-      this.isMixed ||= page.revision !== this.#first;
-      return page;
-    }
-    // During an upgrade, the nodes that still answer may all be older ones.
-    const isOlder = page.code === "not_implemented" && revision !== undefined;
-    if (!isOlder || asked !== undefined) throw new StoreRefused(page);
-    this.#isOfInstant = false;
-    return this.pageAfter(after);
+    if (!page.ok) throw new StoreRefused(page);
+    this.#first ??= page.revision;
+    this.isMixed ||= page.revision !== this.#first;
+    return page;
   }
 }

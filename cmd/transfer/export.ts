@@ -176,7 +176,7 @@ async function runExport(
   if (!isBlank && !(await write(process.stdout, end))) process.exit();
   if (isMixed) {
     printStderr(
-      "kv: the export is not of one instant, because the nodes keep no history: they are of an older version, or run with --history off; its import needs --accept-loss",
+      "kv: the export is not of one instant, because the nodes run with --history off; its import needs --accept-loss",
     );
   }
   if (left.length > 0) printStderr(`kv: left out: ${left.join(", ")}; kv backup has all data`);

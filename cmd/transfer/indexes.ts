@@ -14,9 +14,7 @@ import type { ExportedIndex } from "./export-marks.ts";
 export async function indexesOf(store: RemoteStore, exported: string): Promise<ExportedIndex[]> {
   const sent = await sendOperation(await storeWith(store, exported), listIndexes, {});
   if (!sent.ok) {
-    // During an upgrade, an older node may respond.
-    if (!["forbidden", "not_found", "not_implemented"].includes(sent.code))
-      throw new StartError(sent.detail, exitCodeOf(sent));
+    if (sent.code !== "forbidden") throw new StartError(sent.detail, exitCodeOf(sent));
     printStderr(`kv: left out: any indexes; they cannot be listed: ${renderLine(sent.detail)}`);
     return [];
   }

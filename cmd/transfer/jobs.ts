@@ -7,7 +7,6 @@
 
 import { shardKeyOfPrefix, type ShardLayout } from "../../client/wire/shard-key.ts";
 import { countJobs } from "../../server/features/jobs/operations.ts";
-import { isNewerSchedule } from "../../server/features/jobs/schedules.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import {
@@ -21,9 +20,9 @@ import {
   tokenOf,
   type TokenParts,
 } from "../../server/state/commands/job-rows.ts";
-import { concurrencyKey, queueOfGateRow, usedKey } from "../../server/state/jobs/job-gate.ts";
+import { queueOfGateRow, usedKey } from "../../server/state/jobs/job-gate.ts";
 import { laneOfState } from "../../server/state/jobs/job-groups.ts";
-import { jobStateIn, usesSteps } from "../../server/state/jobs/job-state.ts";
+import { jobStateIn } from "../../server/state/jobs/job-state.ts";
 import { heldIdOf } from "../../server/state/jobs/reused-ids.ts";
 import { pageOfKey, recordIn } from "../../server/state/jobs/step-pages.ts";
 import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
@@ -93,14 +92,12 @@ export class JobClock {
     this.#store = store;
   }
 
-  /** Null if the node is of an older version, or if the token has no right to the whole queue. Throws a `StoreRefused`. */
+  /** Null if the token has no right to the whole queue. Throws a `StoreRefused`. */
   async timeMs(queue: string): Promise<number | null> {
     const known = this.#timesMs.get(queue);
     if (known !== undefined) return known;
     const answer = await sendOperation(this.#store, countJobs, { queue });
-    if (!answer.ok && answer.code !== "forbidden" && answer.code !== "not_found") {
-      throw new StoreRefused(answer);
-    }
+    if (!answer.ok && answer.code !== "forbidden") throw new StoreRefused(answer);
     const timeMs = answer.ok ? (answer.answer.timeMs ?? null) : null;
     this.#timesMs.set(queue, timeMs);
     return timeMs;
@@ -189,16 +186,6 @@ export class JobWriter implements Batches {
       this.#keptValueKeys.has(jobValueKey(each, page?.id ?? ""));
     if (page !== null && [queue, failedQueue(queue)].some(isKept)) return;
     this.#checkedLine = line;
-    if (page !== null || (job !== null && usesSteps(jobStateIn(entry.value))))
-      await this.#target.requireSteps(queue);
-    const isNewer =
-      job?.lane === scheduleLane
-        ? isNewerSchedule(entry.value)
-        : entry.key === concurrencyKey(queue);
-    if (job !== null && jobStateIn(entry.value).group !== undefined)
-      await this.#target.requireGroups(queue);
-    if (isNewer) await this.#target.requireTurns(queue);
-    if (job?.lane !== "") await this.#target.requireOptions(queue);
     const reason = job && (await this.#reasonToSkip(job, entry));
     this.#checkedLine = null;
     if (job === null) return this.#batches.add(entry, line);
@@ -237,12 +224,10 @@ export class JobWriter implements Batches {
       }
       ids.add(job.id);
       const dueMs = Math.max(0, Math.min(dueMsMax, await this.#dueMsOf(job, wallMs)));
-      // An older cluster would never give out a job with a turn.
-      const turn = job.turn > 0 && (await this.#target.hasTurns(job.queue)) ? job.turn : 0;
       // A job that had its turn in the source must wait again if its group has jobs here. It precedes the other imported jobs.
       const lane = laneOfState(job.entry.value);
       const waits = lane !== null && lane !== job.lane && groupLanes.has(lane);
-      const place = waits ? { lane, dueMs: 0, turn: at } : { dueMs, turn };
+      const place = waits ? { lane, dueMs: 0, turn: at } : { dueMs };
       const key = dueKey(job.queue, tokenOf({ ...job, ...place }));
       const hasReceipt = job.lane !== scheduleLane && hasJobState(job.entry);
       if (hasReceipt) await this.#jobs.add(job.queue, { ...job.entry, key }, tokenOf(job));
@@ -257,7 +242,7 @@ export class JobWriter implements Batches {
     const { kept, ended, untimed } = this.#counts;
     const keeps = `${counted(kept, "job was", "jobs were")} not imported, because the cluster has the same id`;
     const ran = `${counted(ended, "job was", "jobs were")} skipped, because an earlier import has added the same id; --again adds such jobs`;
-    const late = `${counted(untimed, "job", "jobs")} may be due early or late: an older version of kv does not tell its time`;
+    const late = `${counted(untimed, "job", "jobs")} may be due early or late: the input lacks the remaining time, or the token may not read the whole queue`;
     return [
       ...(kept > 0 ? [keeps] : []),
       ...(ended > 0 ? [ran] : []),

@@ -1,23 +1,16 @@
 /** The queues of the cluster into which an import stores jobs. */
 
 import type { ShardLayout } from "../../client/wire/shard-key.ts";
-import { sendOperation } from "../../server/api/operations/sending.ts";
-import { olderNodeText } from "../../server/features/jobs/job-text.ts";
-import { getSteps } from "../../server/features/jobs/step-operations.ts";
-import { sendTransaction } from "../../server/features/keys/transaction.ts";
 import {
   duePrefix,
   failedQueue,
   jobOfKey,
-  jobToken,
   jobValueKey,
   partsOfToken,
-  tokenOf,
 } from "../../server/state/commands/job-rows.ts";
-import { laneOfGroup, laneOfState } from "../../server/state/jobs/job-groups.ts";
+import { laneOfState } from "../../server/state/jobs/job-groups.ts";
 import { heldIdOf } from "../../server/state/jobs/reused-ids.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
-import { renderKey } from "../../server/store/format/terminal-text.ts";
 import { StoreRefused } from "./batches.ts";
 import type { Exported } from "./entry.ts";
 import { receiptPrefix, tokensInReceipt } from "./receipts.ts";
@@ -41,17 +34,10 @@ export interface KnownIds {
 
 const pageRowsMax = 1_000;
 
-const conflict = (detail: string): StoreRefused =>
-  new StoreRefused({ ok: false, code: "conflict", detail, outcome: "not_applied" });
-
 export class TargetQueues {
   readonly #store: JobStore;
   readonly #readsReceipts: boolean;
   readonly #knownIds = new Map<string, KnownIds>();
-  #hasOptions = false;
-  #hasGroups = false;
-  #hasSteps = false;
-  #hasTurns: boolean | null = null;
 
   constructor(store: JobStore, { readsReceipts }: { readonly readsReceipts: boolean }) {
     this.#readsReceipts = readsReceipts;
@@ -105,62 +91,6 @@ export class TargetQueues {
         imported.set(id, [...(imported.get(id) ?? []), token]);
       }
     }
-  }
-
-  /** Throws a `StoreRefused` unless the cluster has the feature `job-options`. Without it, workers miss lanes and ignore a pause. */
-  async requireOptions(queue: string): Promise<void> {
-    this.#hasOptions ||= await this.#accepts(queue, jobToken(0, "_"));
-    if (this.#hasOptions) return;
-    const has = `the queue ${renderKey(queue)} has a priority, a date, a schedule, a pause or a rate limit`;
-    const detail = `${has}, which this cluster would ignore; upgrade all nodes to version 1.1.0 or later first`;
-    throw conflict(detail);
-  }
-
-  /** Throws a `StoreRefused` unless the cluster has the feature `job-turns`. */
-  async requireTurns(queue: string): Promise<void> {
-    if (await this.hasTurns(queue)) return;
-    const has = `the queue ${renderKey(queue)} has a limit on its concurrency or a schedule`;
-    const detail = `${has} that this cluster would misread; upgrade all nodes to version 1.2.0 or later first, without --features-of 1.1.0`;
-    throw conflict(detail);
-  }
-
-  /** Throws a `StoreRefused` unless the cluster has the feature `job-groups`. Without it, no worker gets a job that waits in a group. */
-  async requireGroups(queue: string): Promise<void> {
-    this.#hasGroups ||= await this.#accepts(queue, jobToken(0, "_", laneOfGroup("_")));
-    if (this.#hasGroups) return;
-    const has = `the queue ${renderKey(queue)} has jobs with a group, which this cluster would ignore`;
-    const detail = `${has}; upgrade all nodes to version 1.4.0 or later first, without --features-of`;
-    throw conflict(detail);
-  }
-
-  /** Throws a `StoreRefused` unless the cluster has the feature `step-records`. Without it, nothing wakes a suspended job. */
-  async requireSteps(queue: string): Promise<void> {
-    if (this.#hasSteps) return;
-    const found = await sendOperation(this.#store, getSteps, { queue, id: "_" });
-    this.#hasSteps = found.ok || found.code === "not_found";
-    if (found.ok || this.#hasSteps) return;
-    if (found.code !== "conflict" && olderNodeText(found) === null) throw new StoreRefused(found);
-    const has = `the queue ${renderKey(queue)} has jobs with steps, which this cluster would ignore`;
-    const detail = `${has}; upgrade all nodes to version 1.4.0 or later first, without --features-of`;
-    throw conflict(detail);
-  }
-
-  /** Whether the cluster has the feature `job-turns`. Throws a `StoreRefused`. */
-  async hasTurns(queue: string): Promise<boolean> {
-    this.#hasTurns ??= await this.#accepts(
-      queue,
-      tokenOf({ lane: "", dueMs: 0, turn: 1, id: "_" }),
-    );
-    return this.#hasTurns;
-  }
-
-  /** Whether the cluster has the features to finish a job with this token. The status would need the right `monitor`. */
-  async #accepts(queue: string, token: string): Promise<boolean> {
-    // The transaction changes nothing, because `else` does not run.
-    const finish = { op: "finishJob", queue, token };
-    const done = await sendTransaction(this.#store, { then: [], else: [finish] });
-    if (done.ok || done.code === "conflict" || done.code === "bad_request") return done.ok;
-    throw new StoreRefused(done);
   }
 
   async *#rowsBelow(

@@ -7,7 +7,7 @@
  *   4. The steps of the window say whether the cut is consistent. If it may not be, all of this is tried again.
  *   5. The parts are finished.
  *
- * Only step 4 decides. The pause makes its success likely, but proves nothing: a member may be of an earlier version or restart,
+ * Only step 4 decides. The pause makes its success likely, but proves nothing: a member may restart,
  * and a client that discards a message takes the steps of a delivery too.
  *
  * A pause lasts as long as its request. So it ends if this node dies, and also after the time that the member allows.

@@ -137,7 +137,7 @@ export class NodeBackups implements BackupPort {
     const inTurn = selected.found.toSorted((a, b) => a.keyspace.replicas - b.keyspace.replicas);
     for (const { keyspace, shards } of inTurn) {
       const { name } = keyspace;
-      const sources = shards.map((shard) => this.#parts.sourceOf(shard, name, level));
+      const sources = shards.map((shard) => this.#parts.sourceOf(shard, level));
       const made = await this.#cut.make(name, sources);
       if (!made.ok) return withoutShard(made, `shard ${made.shard} of keyspace ${name}`);
       parts.push(...made.parts);
@@ -179,7 +179,7 @@ export class NodeBackups implements BackupPort {
       return notApplied(
         badRequest(`node ${fromNode} is not a member; see kv member list`, "fromNode"),
       );
-    // The source checks too, unless it runs an earlier version.
+    // The source checks too, but a source of 1.4.0 lacks some of the checks.
     const checked = await this.#restorer.check(asked);
     if (!checked.ok) return notApplied(checked);
     const sent = await this.#requests.post(fromNode, restoreTarget, asked);

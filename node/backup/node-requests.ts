@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer";
 import { isBytes } from "../../client/wire/realms.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
-import type { Relay, RelayedAnswer, RelayResult } from "../../server/replica/relay/relay.ts";
+import type { Relay, RelayedAnswer } from "../../server/replica/relay/relay.ts";
 
 const ofNode = { headers: [], address: null, isTrusted: true } as const;
 
@@ -12,12 +12,6 @@ export class NodeRequests {
 
   constructor(relay: () => Pick<Relay, "send">) {
     this.#relay = relay;
-  }
-
-  /** Asks the replica of a group on that node. */
-  get(to: NodeId, group: number, target: string): Promise<RelayResult> {
-    const request = { ...ofNode, group, method: "GET", target, body: new Uint8Array() };
-    return this.#relay().send(to, request, new AbortController().signal);
   }
 
   /** Asks the node itself, which rejects a target that its version does not have. */

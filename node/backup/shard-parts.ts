@@ -5,8 +5,7 @@
  * finishes one part at a time, so that many shards do not take all of its time.
  *
  * Another node responds to `partTarget` as soon as the part has begun. The body is one line of JSON, with the size of the file
- * or a failure, and then the file. A node of an earlier version rejects that request. Its part begins with the route of the
- * shard, which responds only when the file exists.
+ * or a failure, and then the file.
  */
 
 import { Buffer } from "node:buffer";
@@ -27,7 +26,7 @@ import { jsonAnswer, responseOf, type NodeRequests } from "./node-requests.ts";
 
 export const partTarget = "/backup-part";
 
-/** The body of a request for `partTarget`. Versions up to 1.2.0 send and read only `group`. */
+/** The body of a request for `partTarget`. */
 export interface PartRequest extends Pick<BackupLevel, "displacesHistory"> {
   readonly group: number;
 }
@@ -66,7 +65,7 @@ export class ShardParts {
   }
 
   /** The source asks one replica after the other, because each may be busy or lack space. */
-  sourceOf(shard: Shard, keyspace: string, level: BackupLevel): PartSource {
+  sourceOf(shard: Shard, level: BackupLevel): PartSource {
     const { isStandby, replicas, self } = this.#options;
     const failed = new Set<NodeId>();
     let failure = isStandby() ? noCopyOnStandby : noReplica;
@@ -78,7 +77,7 @@ export class ShardParts {
       for (const id of replicas.nodesFor(shard).filter((each) => !failed.has(each))) {
         const begun = await (id === self
           ? this.#beginHere(shard.group, level)
-          : this.#beginAt(id, shard, { ...level, keyspace }));
+          : this.#beginAt(id, shard.group, level));
         if (begun?.ok !== true) {
           passOver(id, begun);
           continue;
@@ -118,24 +117,17 @@ export class ShardParts {
   /** Null if the node does not answer. */
   async #beginAt(
     id: NodeId,
-    shard: Shard,
-    { keyspace, displacesHistory }: BackupLevel & { readonly keyspace: string },
+    group: number,
+    { displacesHistory }: BackupLevel,
   ): Promise<Result<BegunBackup> | null> {
-    const { requests } = this.#options;
-    const { group, number } = shard;
-    const asked = await requests.post(id, partTarget, { group, displacesHistory });
-    const target = `/keyspaces/${keyspace}/shards/${number}/v1/backup`;
-    const isOlder = asked.kind === "rejected";
-    const sent = isOlder ? await requests.get(id, group, target) : asked;
+    const sent = await this.#options.requests.post(id, partTarget, { group, displacesHistory });
     if (sent.kind !== "answered") return null;
     const answer = responseOf(sent.answer);
     const { body } = answer;
     if (answer.status !== 200 || body === null)
       return failureIn(await answer.json().catch(() => null));
     const reader = body.getReader();
-    const bytes = Number(answer.headers.get("content-length"));
-    const finish = async (): Promise<Result<BackupBody>> =>
-      isOlder ? { ok: true, bytes, body: restOf(reader, new Uint8Array()) } : finishedIn(reader);
+    const finish = (): Promise<Result<BackupBody>> => finishedIn(reader);
     return { ok: true, finish, cancel: () => void reader.cancel().catch(() => {}) };
   }
 

@@ -29,7 +29,7 @@ import { defaultMemoryBytes, parseLimits, parseHistory } from "./limit-settings.
 export interface NodeFlagDeclaration extends FlagDeclaration {
   /** Throws a `UsageError` if the value is wrong. Without a parser, the value is the `Setting`. */
   readonly parse?: (given: Setting) => unknown;
-  /** An empty variable counts as unset. Every new flag needs this, because earlier versions start with such a variable. */
+  /** An empty variable counts as unset. Every new flag needs this, because 1.4.0 starts with such a variable. */
   readonly ignoresEmptyVariable?: true;
   /** Another flag that must be given with this one. */
   readonly needs?: string;

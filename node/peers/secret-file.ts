@@ -42,7 +42,7 @@ export class SecretFile {
     this.#timer.cancel();
   }
 
-  /** Earlier versions accepted a file that other users can read, so a node does not refuse it. */
+  /** 1.4.0 accepts a file that other users can read, so a node does not refuse it. */
   #warnOfReaders(): void {
     const { source, log } = this.#options;
     if (source.file === null) return;

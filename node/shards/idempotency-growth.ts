@@ -1,6 +1,6 @@
 /**
  * Predicts the space that idempotency keys will take. Only time deletes a key with a day's life, so a program that writes
- * steadily with such keys fills the disk for two days. The client libraries of 0.1 and 0.2 do that. The prediction assumes
+ * steadily with such keys fills the disk for two days. The prediction assumes
  * that keys keep arriving at the rate of the last `windowMs`, so it warns long before writes are rejected.
  */
 
@@ -78,8 +78,7 @@ export interface GrowingReplica {
   };
 }
 
-const advice =
-  "upgrade the client library of programs that write often, or use keys that begin with kv-10m-";
+const advice = "in programs that write often, use idempotency keys that begin with kv-10m-";
 
 /** The warnings of `kv health`. `replicas` are all replicas on the disk of one node. */
 export function growthWarnings(self: number, replicas: readonly GrowingReplica[]): string[] {

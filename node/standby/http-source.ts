@@ -42,8 +42,7 @@ export interface HttpSourceOptions {
 }
 
 const connectMs = 3_000;
-const notSource = "cannot be followed: its version of kv is too old, or it is another program";
-const oldSource = "offers no keyspaces to standbys; upgrade the nodes of the source";
+const notSource = "cannot be followed: it is another program, or runs a version of kv before 1.4.0";
 const weakToken =
   "does not let this token follow; use one that may read all keys (kv token create NAME --backup, or --read-all)";
 /** A description of the source arrives within this time. */
@@ -260,7 +259,6 @@ export class HttpSource implements Source {
         readonly code?: string;
         readonly detail?: string;
       };
-      if (code === "not_found") return { ok: false, code, detail: `${address} ${oldSource}` };
       if (code === "unauthorized" && (await this.#isProven(address, signal)))
         this.#options.refused();
       return { ok: false, code, detail: `${address}: ${detail}` };

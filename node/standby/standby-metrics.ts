@@ -66,8 +66,8 @@ function followedShardMetrics({ shards = [], missingKeyspaces = [] }: StandbyInf
 }
 
 /**
- * Prometheus keeps only one of two samples with equal labels. Two streams have one name if their standbys are of an older
- * version, or if a standby has connected again before its old connection has ended. The later stream then gets a number.
+ * Prometheus keeps only one of two samples with equal labels. Two streams have one name if a standby has
+ * connected again before its old connection has ended. The later stream then gets a number.
  */
 function lagSamples(followers: readonly FollowerInfo[]) {
   const counts = new Map<string, number>();

@@ -8,7 +8,7 @@
 import * as v from "valibot";
 import { keyspaceNameForm } from "../state/catalog/catalog.ts";
 import type { StateDigest } from "../state/keys/port.ts";
-import { documented, frozenList, natural, optionalField, type ValueOf } from "./field.ts";
+import { documented, frozenList, natural, type ValueOf } from "./field.ts";
 
 export const keyspaceSettingsJson = v.object({
   id: natural,
@@ -24,10 +24,7 @@ export const sourceStateJson = v.object({
   term: documented(natural, "The term of the entry `revision`."),
   hashes: documented(v.string(), "The hashes of the state at `revision`."),
   logMs: documented(natural, "The current time of the log. Only the leader knows it exactly."),
-  wallMs: optionalField(
-    natural,
-    "The wall clock of the responding node, in milliseconds since 1970.",
-  ),
+  wallMs: documented(natural, "The wall clock of the responding node, in milliseconds since 1970."),
   keyspaces: documented(
     frozenList(v.object({ settings: keyspaceSettingsJson, groups: frozenList(natural) })),
     "The keyspaces that have data, with the group of each shard. Empty in the response of a shard.",

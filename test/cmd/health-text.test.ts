@@ -15,8 +15,10 @@ const node = (id: number, more: Partial<Health> = {}): Health => {
   return { endpoint: `n${id}`, ready: true, serves: true, tookMs: 1, ...more };
 };
 const unready = { ready: false, serves: false };
-const outage = { problems: ["keyspace q: no majority, because nodes 1, 3 are down"] };
-const loss = { warnings: ["keyspace q: fewer copies, because node 2 is down"] };
+const noMajority = "keyspace q: no majority, because nodes 1, 3 are down";
+const outage = { problems: [noMajority], down: [{ line: noMajority, nodes: [1, 3] }] };
+const fewerCopies = "keyspace q: fewer copies, because node 2 is down";
+const loss = { warnings: [fewerCopies], down: [{ line: fewerCopies, nodes: [2] }] };
 const doubt =
   "warning: n2 cannot reach nodes 1, 3, but most ready nodes do not report that; check n2 and its network first";
 
@@ -35,7 +37,7 @@ test("nodes are down if no ready node says otherwise, or if half of the ready no
   assert.equal(findingsText([node(1, loss), node(3)]), [`warning: ${loss.warnings[0]}`]);
 });
 
-test("the field `down` counts, whatever the sentences say, also beside a node of 1.0.0", () => {
+test("the field `down` counts, whatever the sentences say", () => {
   const line = "keyspace q: most voters are unreachable";
   const worded = { ...unready, problems: [line], down: [{ line, nodes: [1, 3] }] };
   assert.equal(findingsText([node(1, loss), node(2, worded), node(3, loss)]), [
@@ -94,7 +96,7 @@ test("findings about no keyspace are told apart by their subjects", () => {
   assert.equal(findingsText(all), ["warning: a", "warning: b", "warning: c"]);
 });
 
-test("the findings of an older node are merged by their text", () => {
+test("lines without findings are merged by their text", () => {
   const all = [node(2, { warnings: ["keyspace default: 81 %"] }), reporting(lag("80 %"))];
   for (const order of [all, all.toReversed()]) assert.is(findingsText(order).length, 1);
 });

@@ -26,10 +26,6 @@ test("a standby says that it is up to date only if it has all data", () => {
 
 test("a standby without a connection does not count the entries that it lacks", () => {
   assert.match(standbyText({ ...standby, lagKnown: false }), "lag unknown, data 0.2 s old");
-  const { lagKnown: _, ...ofReleased } = standby;
-  assert.match(standbyText(ofReleased), "0 entries behind");
-  for (const state of ["connecting", "suspended", "off"] as const)
-    assert.match(standbyText({ ...ofReleased, state }), "lag unknown");
 });
 
 test.run();

@@ -1,7 +1,7 @@
 /**
  * The time of an archive. One wall clock may be wrong, or jump. So the time runs by the monotonic clock, and is set only when
  * the wall clocks of this machine and of a node agree. If they differ from the start, the nodes are believed, because they
- * have acknowledged the writes. Nodes of version 1.0.0 do not tell their time, which counts as agreement.
+ * have acknowledged the writes.
  */
 
 import { pause } from "../../../client/values/time.ts";
@@ -13,8 +13,6 @@ import type { ArchiverPorts, GroupSource, GroupState } from "./ports.ts";
 export const clockToleranceMs = 2_000;
 
 export class ArchiveClock {
-  /** Whether a node has told its time. */
-  isCompared = false;
   readonly #clock: ArchiverPorts["clock"];
   /** The time minus the monotonic clock. */
   #offsetMs: number;
@@ -77,9 +75,7 @@ export class ArchiveClock {
   async stateOf(cluster: GroupSource): Promise<GroupState> {
     const askedMs = this.monotonicMs;
     const found = await cluster.state();
-    const { wallMs } = found.state;
-    this.isCompared ||= wallMs !== undefined;
-    this.#nodeAheadMs = wallMs === undefined ? 0 : this.#aheadMs(wallMs, askedMs);
+    this.#nodeAheadMs = this.#aheadMs(found.state.wallMs, askedMs);
     if (this.#nodeAheadMs === 0) this.#offsetMs = this.#clock.wallMs() - this.monotonicMs;
     return found;
   }

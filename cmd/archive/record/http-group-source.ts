@@ -24,8 +24,7 @@ import { otherHistory } from "./group-feed.ts";
 import { OtherCluster, otherClusterAdvice, type GroupSource, type GroupState } from "./ports.ts";
 import { KeyspaceGone } from "./troubles.ts";
 
-const noState =
-  "does not let this process archive; it needs kv 1.0.0 or later, and with tokens one with --backup, or with --admin for nodes up to 1.1.0";
+const noState = "does not let this process archive; use a token with --backup";
 /** A node that has no leader says so within this time. */
 const stateMs = 3_000;
 

@@ -8,7 +8,7 @@
  * one that is missing or damaged. No restore can pass that hole. The later files get the ending `.unused`, and kv never deletes them.
  *
  * For an encrypted archive, each file is still plain. It is wrapped in format 2 with the fingerprint of the key, so that
- * no other key, and no earlier version, uploads or deletes it.
+ * no archiver with another key uploads or deletes it.
  */
 
 import { Buffer } from "node:buffer";

@@ -2,16 +2,10 @@
 
 import { StartError } from "../../../node/process/exit.ts";
 import type { SegmentHead } from "../read/format.ts";
-import { isoTime } from "../read/heads.ts";
-import type { ArchiveClock } from "./archive-clock.ts";
 import { otherClusterAdvice, type ArchiverPorts } from "./ports.ts";
-
-/** Clocks of two machines may differ by this much. */
-const skewMsMax = 60_000;
 
 interface StartOptions extends Pick<ArchiverPorts, "archive" | "log"> {
   readonly clusterId: string;
-  readonly clock: ArchiveClock;
 }
 
 /** The head before the first segment. */
@@ -22,7 +16,7 @@ export function emptyHead(clusterId: string): SegmentHead {
 
 /** Rejects with a `StartError` if this archiver cannot continue the archive. */
 export async function storedStart(options: StartOptions): Promise<SegmentHead> {
-  const { archive, clock, clusterId, log } = options;
+  const { archive, clusterId, log } = options;
   const { location } = archive.store;
   const { head, last } = await archive.end((text) => log.warn(text));
   if (head === null) {
@@ -33,11 +27,6 @@ export async function storedStart(options: StartOptions): Promise<SegmentHead> {
   if (head.clusterId !== clusterId) {
     throw new StartError(
       `${location} has the archive of cluster ${head.clusterId}, and the endpoints belong to ${clusterId}; ${otherClusterAdvice}`,
-    );
-  }
-  if (!clock.isCompared && head.timeMs > clock.wallMs + skewMsMax) {
-    throw new StartError(
-      `${location} reaches ${isoTime(head.timeMs)}, which is in the future; correct the clock, or use another location`,
     );
   }
   if (head.sequence === last) return head;

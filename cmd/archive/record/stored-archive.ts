@@ -36,7 +36,7 @@ export class StoredArchive {
 
   figuresAt(nowMs: number): Pick<ArchiveReport, "gap" | "isEmpty" | "lagMs"> {
     const { coveredMs } = this;
-    // Nodes of version 1.0.0 know only the lag. A point in the future, from a wrong clock, has no known age.
+    // A point in the future, from a wrong clock, has no known age.
     if (coveredMs === null || coveredMs > nowMs + clockToleranceMs)
       return { isEmpty: true, lagMs: nowMs };
     const gap = gapsOf(this.head).at(-1);

@@ -9,7 +9,7 @@
  *   5. The operation of the method runs (`input.ts`). An exception in it ends only this request.
  *
  * Below `/keyspaces/NAME`, step 5 happens on a node with a replica of the keyspace (`keyspace-request.ts`). That node repeats
- * step 4, because the first node may have an older version.
+ * step 4, because the first node may run 1.4.0.
  */
 
 import { isBytes } from "../../../client/wire/realms.ts";

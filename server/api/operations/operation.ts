@@ -149,8 +149,6 @@ export interface HttpOperation<
   readonly refusesKey?: string;
   /** An `Idempotency-Key` does not keep the write from running again. So the document does not name the header. */
   readonly ignoresKey?: boolean;
-  /** The error of a command if the node does not know the path, because its version is older. */
-  readonly ifUnknownPath?: string;
   /** A command sends the request to one node at a time, because it must not run twice. */
   readonly isExclusive?: boolean;
   /**

@@ -74,10 +74,7 @@ export async function sendOperation<
   if (headers !== undefined) request.headers = { ...request.headers, ...headers };
   const key = refusesKey === undefined ? idempotencyKey : false;
   const received = await store.send(request, { signal, idempotencyKey: key });
-  if (!received.ok) {
-    const detail = received.code === "not_found" ? operation.ifUnknownPath : undefined;
-    return detail === undefined ? received : { ...received, detail };
-  }
+  if (!received.ok) return received;
   const json = parseJson(received.bytes);
   // The answer keeps the fields that a newer node has added.
   if (json.ok && v.is(operation.answer?.schema ?? v.unknown(), json.value)) {

@@ -45,7 +45,7 @@ const showStatus = operation({
   },
 });
 
-/** The status of an older node lacks some fields of the schema. */
+/** The status of a node of 1.4.0 lacks some fields of the schema. */
 const statusCommand = ownCommand({
   name: "status",
   fields: {},

@@ -48,7 +48,6 @@ function renderRepairs({ log, state }: NonNullable<Status["mending"]>): string[]
   return lines;
 }
 
-/** Empty for a status without features, as older versions send it. */
 function renderFeatures({ features = [], featuresOf, members }: Status): string[] {
   const lines = features.length === 0 ? [] : [`features  ${renderLine(features.join(", "))}`];
   if (featuresOf !== undefined)

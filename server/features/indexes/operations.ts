@@ -43,8 +43,6 @@ const byPrefix = ({ prefix = "" }: { readonly prefix: string | undefined }): Sha
   selection: { prefix },
 });
 
-const ifUnknownPath = "this node runs a version without indexes; update all nodes";
-
 const onSomeShards = (failure: Failure): Failure =>
   failure.outcome === "unknown"
     ? partlyApplied(failure, "only some shards may have the index, so create or delete it again")
@@ -60,7 +58,6 @@ export const createIndex = operation({
   route: "PUT /v1/indexes",
   query: definitionFields,
   shardBy: byPrefix,
-  ifUnknownPath,
   answer: writtenKind("The index exists.", createdSchema),
   errors: { 409: "There are too many indexes, or a member runs an older version." },
   async run({ store }, definition, call) {
@@ -90,7 +87,6 @@ export const deleteIndex = operation({
   route: "DELETE /v1/indexes",
   query: definitionFields,
   shardBy: byPrefix,
-  ifUnknownPath,
   answer: writtenKind("1 if the index existed, otherwise 0.", v.object({ deleted: natural })),
   errors: { 409: "A member runs an older version." },
   run: ({ store }, definition, call) => store.indexes.drop(definition, call.once),
@@ -116,7 +112,6 @@ export const listIndexes = operation({
     ...recencyFields,
   },
   shardBy: byPrefix,
-  ifUnknownPath,
   answer: recentKind("The indexes whose whole prefix the token may read.", indexesSchema),
   async run({ store }, asked) {
     const options = readOptionsIn(asked);

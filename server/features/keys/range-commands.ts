@@ -109,9 +109,7 @@ export const countCommand = keyCommand({
   async run(store, values, signal) {
     const ask: AskCount = (part) =>
       sendOperation(store, countRange, { ...values, ...part, count: true }, { signal });
-    const inParts = await countInParts(ask, store.showProgress);
-    // A node of an older version counts only the whole range.
-    const sent = !inParts.ok && inParts.field === "partial" ? await ask({}) : inParts;
+    const sent = await countInParts(ask, store.showProgress);
     return sent.ok ? reply(() => String(sent.answer.count), sent.answer) : sent;
   },
 });

@@ -280,7 +280,7 @@ export class ClusterKeyspaces implements KeyspacePort {
   async drain(id: NodeId, isDrained: boolean): Promise<Result<MovePlan>> {
     const planned = await this.#place((newest, topology) => {
       const decided = withDrain(newest, topology, { id, isDrained });
-      // A record would bring the feature into force, and so prevent the way back to an older version.
+      // A record would enable the feature `keyspaces`, which needs all members to be running.
       return decided.ok && !this.#hasFeature ? { ok: true, catalog: newest } : decided;
     });
     if (!planned.ok) return planned;
@@ -353,24 +353,10 @@ export class ClusterKeyspaces implements KeyspacePort {
     isInMaintenance: boolean,
     evictsLeaders?: boolean,
   ): Promise<Result<RepairState>> {
-    const failure = evictsLeaders ? await this.#evictionObstacle(id) : null;
-    if (failure !== null) return notApplied(failure);
     const planned = await this.#plan((newest, topology) =>
       withMaintenance(newest, topology, { id, isInMaintenance, evictsLeaders }),
     );
     return planned.ok ? this.repair() : planned;
-  }
-
-  /** Only its own report shows that a node is too old. So a node that is down, starts or hangs can be evicted. */
-  async #evictionObstacle(id: NodeId): Promise<Failure | null> {
-    const failure = await this.#whenMember();
-    if (failure !== null) return failure;
-    const report = (await this.survey()).reports.get(id);
-    if (report === undefined || report.obeysEviction) return null;
-    const detail =
-      `node ${id} runs kv 1.0.0 or earlier, which cannot keep leaders away; upgrade node ${id} or stop it, ` +
-      "or move the leader of default with kv transfer";
-    return { ok: false, code: "conflict", detail };
   }
 
   async health(): Promise<Result<KeyspaceHealth>> {

@@ -18,7 +18,6 @@ const resumeDates = operation({
   route: "POST /v1/dates/resume",
   scope: "keyspace",
   shardBy: () => "all",
-  ifUnknownPath: "the asked node runs an older version, which has no dates to resume",
   answer: writtenKind(
     "`resumed` is false if the dates were not held.",
     namedObject("ResumedDates", { resumed: v.boolean(), revision: natural }),

@@ -24,22 +24,11 @@ import { nameField } from "./name-field.ts";
 import { nodesPhrase } from "./placement/phrases.ts";
 import { listMoves, movesContinue, untilMoved, type MoveWatch } from "./progress.ts";
 
-/** The properties of all operations that read the catalog. */
-export const readingCatalog = {
-  ifUnknownPath: "the asked node runs a version without keyspaces; update all nodes first",
-};
-
 /** The properties of all operations that change the catalog. */
 export const changingCatalog = {
-  ...readingCatalog,
   refusesKey:
     "this request takes no `Idempotency-Key`; remove it, because a repeated request has no further effect",
   isExclusive: true,
-};
-
-/** A property of the operations that version 0.3 lacks. */
-export const sinceSelfRepair = {
-  ifUnknownPath: "the asked node runs a version without self-repair; update all nodes first",
 };
 
 const planKind = plainKind("The plan. `GET /v1/moves` shows how far it is done.", movePlanJson);
@@ -174,7 +163,6 @@ const listCommand = ownCommand({
 
 const cancelMoves = operation({
   ...changingCatalog,
-  ...sinceSelfRepair,
   id: "cancelMoves",
   summary: "Cancels moves whose new replicas do not vote yet",
   route: "DELETE /v1/moves",

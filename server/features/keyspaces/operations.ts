@@ -7,7 +7,7 @@ import { booleanField } from "../../api/operations/common-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import { zoneNamed } from "../../protocol/peer-identity.ts";
 import { shardDepthMax, shardsMax } from "../../state/catalog/catalog.ts";
-import { badRequest, type Failure } from "../../store/failure.ts";
+import { badRequest } from "../../store/failure.ts";
 import { countField, optionalField, parsedBy, withTraits } from "../../store/field.ts";
 import { parseBytes } from "../../store/format/byte-size.ts";
 import {
@@ -19,7 +19,7 @@ import {
 } from "../../store/keyspaces.ts";
 import { quotaBytesMin } from "./placement/decisions.ts";
 import { detailsReply, keyspaceReply, keyspacesReply } from "./keyspace-text.ts";
-import { changingCatalog, moveDeclarations, readingCatalog } from "./move-operations.ts";
+import { changingCatalog, moveDeclarations } from "./move-operations.ts";
 import { nameField } from "./name-field.ts";
 import { movesContinue, untilMoved, type MoveWatch } from "./progress.ts";
 import { repairDeclarations } from "./repair-operations.ts";
@@ -85,12 +85,6 @@ export const shardFields = {
   ),
 };
 
-/** A command sends only valid values, so a node that rejects these fields does not know them. */
-export const olderNodeText = ({ field }: Failure): string | null =>
-  field === "shards" || field === "shardDepth"
-    ? "the asked node runs a version without shards; update all nodes first"
-    : null;
-
 export const shardFlags = {
   shards: "Spread the keys over N Raft groups, about one per node (default of create: 1)",
   shardDepth: "Keys whose first N segments are equal are on one shard (default: 2)",
@@ -130,7 +124,7 @@ const createKeyspace = operation({
     fields: { name: nameField, ...settingFields, ...shardFields },
   },
   errors: {
-    409: "The name is in use, too few nodes can have a replica, or a member runs an older version.",
+    409: "The name is in use, too few nodes can have a replica, or a member is down when the first keyspace is created.",
   },
   run: async ({ keyspaces }, { name, shards = 1, ...settings }) =>
     shards > 1 || settings.shardDepth === undefined
@@ -148,13 +142,11 @@ const createKeyspace = operation({
       shards > 1 || shardDepth === undefined
         ? null
         : { at: "shardDepth", problem: [depthWithoutShards, "add --shards N, with N from 2"] },
-    explain: olderNodeText,
     reply: keyspaceReply,
   },
 });
 
 export const listKeyspaces = operation({
-  ...readingCatalog,
   id: "keyspaces",
   summary: "Lists the keyspaces that the token has rights for, without `default`",
   route: "GET /v1/keyspaces",
@@ -174,7 +166,6 @@ export const listKeyspaces = operation({
 });
 
 const showKeyspace = operation({
-  ...readingCatalog,
   id: "keyspace",
   summary: "Shows a keyspace with the role, lag and size of each replica",
   route: "GET /v1/keyspaces/{name}",

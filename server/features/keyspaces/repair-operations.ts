@@ -11,7 +11,7 @@ import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
 import { stepText } from "../../store/format/series-json.ts";
 import { renderLine } from "../../store/format/terminal-text.ts";
 import { repairJson, type RepairState } from "../../store/keyspaces.ts";
-import { changingCatalog, nodeWord, sinceSelfRepair, undoFlag } from "./move-operations.ts";
+import { changingCatalog, nodeWord, undoFlag } from "./move-operations.ts";
 import { nodesAre, nodesPhrase } from "./placement/phrases.ts";
 import { decisionLine } from "./repair/repair-findings.ts";
 
@@ -28,10 +28,9 @@ const afterField = withTraits(
 );
 
 const answer = plainKind("The state of self-repair.", repairJson);
-const changing = { ...changingCatalog, ...sinceSelfRepair, answer };
+const changing = { ...changingCatalog, answer };
 
 const showRepair = operation({
-  ...sinceSelfRepair,
   id: "repair",
   summary: "Shows the setting of self-repair, its reasons to wait and its last decisions",
   route: "GET /v1/repair",
@@ -39,7 +38,7 @@ const showRepair = operation({
   run: ({ keyspaces }) => keyspaces.repair(),
 });
 
-const needsAllMembers = "The cluster has never had a keyspace, and a member is down or too old.";
+const needsAllMembers = "The cluster has never had a keyspace, and a member is down.";
 
 const setRepair = operation({
   ...changing,
@@ -74,7 +73,7 @@ const beginMaintenance = operation({
   id: "beginMaintenance",
   summary: "Keeps self-repair from replacing a node, and from giving it replicas",
   route: "PUT /v1/members/{id}/maintenance",
-  errors: { 409: "The node is no member, or its version cannot keep leaders away." },
+  errors: { 409: "The node is no member." },
   query: {
     evictLeaders: optionalField(
       booleanField,

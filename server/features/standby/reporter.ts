@@ -13,7 +13,7 @@ export type OwnState = Omit<StandbyReport, "name">;
 export interface ReporterOptions {
   readonly clock: Pick<Clock, "after" | "every">;
   readonly state: () => OwnState;
-  /** They are tried in this order, because a node may be down, too old, or a standby itself. */
+  /** They are tried in this order, because a node may be down, or a standby itself. */
   readonly addresses: () => readonly string[];
   /** Resolves to whether the node has accepted the report. Never rejects. */
   readonly send: (address: string, state: OwnState) => Promise<boolean>;

@@ -19,12 +19,12 @@ async function complaintAbout(members: readonly object[]): Promise<string> {
   }
 }
 
-test("a node whose replica does not run is not blamed on its version or on the token", async () => {
+test("a node whose replica does not run is not blamed on the token", async () => {
   assert.match(await complaintAbout([]), /is starting or stopping$/);
 });
 
-test("a running node without a state is of an old version, or has got a weak token", async () => {
-  assert.match(await complaintAbout([{ id: 1 }]), "--admin");
+test("a running node without a state has got a weak token", async () => {
+  assert.match(await complaintAbout([{ id: 1 }]), "--backup");
 });
 
 test.run();

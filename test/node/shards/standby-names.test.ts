@@ -64,11 +64,11 @@ scenario("a node of the source stores a pause, and starts without a damaged one"
   await untilInfo("it follows", ({ revision }) => revision > 0);
 });
 
-test("standbys of an older version, which send no id, get different labels", () => {
-  const older: FollowerInfo = {
+test("two streams of one standby get different labels", () => {
+  const stream: FollowerInfo = {
     ...{ name: "standby-1", address: null, state: "following", lagEntries: 0, lagMs: null },
   };
-  const labels = JSON.stringify(followerMetrics([older, older], 0)).match(/"labels":\{.*?\}/g);
+  const labels = JSON.stringify(followerMetrics([stream, stream], 0)).match(/"labels":\{.*?\}/g);
   assert.equal(labels?.slice(0, 2), [
     '"labels":{"follower":"standby-1"}',
     '"labels":{"follower":"standby-1","connection":2}',

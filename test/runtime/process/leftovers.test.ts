@@ -34,28 +34,20 @@ scenario(
   },
 );
 
-scenario(
-  "files of other machines and versions stay, and get a warning when they are old",
-  async (scope) => {
-    const parent = scope.temporaryDirectory();
-    const remote = join(parent, ".kv-remote");
-    const part = join(parent, `.x.tar.${crypto.randomUUID()}.part`);
-    const ofUser = join(parent, "kv-backup");
-    leave(remote);
-    writeFileSync(join(remote, "kv-lock-scope"), "another machine");
-    writeFileSync(part, "data");
-    mkdirSync(ofUser);
-    const warnings: string[] = [];
-    removeLeftovers(parent, (text) => warnings.push(text));
-    assert.equal(warnings, []);
-    for (const path of [remote, part, ofUser]) utimesSync(path, 1, 1);
-    removeLeftovers(parent, (text) => warnings.push(text));
-    assert.equal(warnings.map((text) => /warning: (.*) has/.exec(text)?.[1] ?? "").sort(), [
-      remote,
-      part,
-    ]);
-    assert.is(readdirSync(parent).length, 3);
-  },
-);
+scenario("files of other machines stay, and get a warning when they are old", async (scope) => {
+  const parent = scope.temporaryDirectory();
+  const remote = join(parent, ".kv-remote");
+  const ofUser = join(parent, "kv-backup");
+  leave(remote);
+  writeFileSync(join(remote, "kv-lock-scope"), "another machine");
+  mkdirSync(ofUser);
+  const warnings: string[] = [];
+  removeLeftovers(parent, (text) => warnings.push(text));
+  assert.equal(warnings, []);
+  for (const path of [remote, ofUser]) utimesSync(path, 1, 1);
+  removeLeftovers(parent, (text) => warnings.push(text));
+  assert.equal(warnings.map((text) => /warning: (.*) has/.exec(text)?.[1] ?? "").sort(), [remote]);
+  assert.is(readdirSync(parent).length, 2);
+});
 
 test.run();

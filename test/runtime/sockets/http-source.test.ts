@@ -97,7 +97,7 @@ test("a line that breaks in the middle of a piece delivers the whole pieces befo
   });
 });
 
-test("an older version of kv is named as the reason", async () => {
+test("another program is named as the reason", async () => {
   const answer: RequestListener = (_request, response) => {
     response.writeHead(404, { "Content-Type": "application/problem+json" });
     response.end('{"code":"not_found","detail":"no such path"}');
@@ -105,10 +105,7 @@ test("an older version of kv is named as the reason", async () => {
   await withSource(answer, async (source, address) => {
     const stream = await opened(source, address);
     assert.is(stream.ok, false);
-    assert.match(
-      stream.ok ? "" : stream.detail,
-      /cannot be followed: its version of kv is too old/,
-    );
+    assert.match(stream.ok ? "" : stream.detail, /cannot be followed: it is another program/);
   });
 });
 

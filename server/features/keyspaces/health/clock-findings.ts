@@ -28,6 +28,6 @@ export function logLeadNotes({ reports }: ShardSurvey): string[] {
   const minutes = Math.max(0, ...Array.from(reports.values(), (each) => each.logLeadMinutes ?? 0));
   if (minutes === 0) return [];
   return [
-    `the time of a log is about ${renderTime(minutes * 60_000)} ahead of the clocks; if the clocks are right, alarms that version 1.2.0 or earlier has set to a date are early by that time, so set them again`,
+    `the time of a log is about ${renderTime(minutes * 60_000)} ahead of the clocks; if the clocks are right, alarms that were set to a date before the upgrade to 1.4.0 may be early by that time, so set them again`,
   ];
 }

@@ -115,7 +115,7 @@ function whyUnknown(survey: ShardSurvey, shard: Shard, id: NodeId): string {
   if (!survey.reports.has(id)) return "is down";
   return replicaOn(survey, shard, id) === undefined
     ? `cannot read group-${shard.group}`
-    : "runs an earlier version of kv, which does not report its last entry";
+    : "does not report its last entry";
 }
 
 const lossConflict = (detail: string): Failure => ({

@@ -28,7 +28,7 @@ export interface ClusterSurvey extends Omit<DefaultSources, "trustsSilence"> {
   readonly shards: ShardSurvey;
 }
 
-/** Stands for a late report, and for the report of an earlier version, which says nothing about group 0. */
+/** Stands for a late report, and for the report of a node whose replica of group 0 does not run. */
 const assumed: ReplicaReport = {
   group: 0,
   role: "follower",

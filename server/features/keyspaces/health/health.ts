@@ -16,7 +16,6 @@ import type { Clock } from "../../../ports.ts";
 import type { NodeId } from "../../../raft/entry.ts";
 import type { Sickness } from "../../../replica/condition/sickness.ts";
 import type { ReplicasReport } from "../../../replica/shards/replica-report.ts";
-import { isActive } from "../../../state/keys/known-features.ts";
 import type { Result } from "../../../store/failure.ts";
 import type { FailureDomain, KeyspaceHealth } from "../../../store/keyspaces.ts";
 import { backupFindings } from "./backup-findings.ts";
@@ -106,9 +105,7 @@ export class ClusterHealth {
   async #check(): Promise<HealthCheck> {
     const { clock, ownWarnings, self } = this.#options;
     const survey = await this.#options.survey();
-    // A node that is slow to report is no finding, because it counts as sick if it hangs. But no restart may rely on it,
-    // unless the members are too old to be asked.
-    const canAsk = survey !== null && isActive(survey.configuration, "node-reports");
+    // A node that is slow to report is no finding, because it counts as sick if it hangs. But no restart may rely on it.
     const isFailing = this.#options.isFailing?.() === true;
     const isBlind = survey !== null && this.isBlind(survey.shards);
     const { waits = [], notes: repairs = [] } =
@@ -138,7 +135,7 @@ export class ClusterHealth {
     const reported =
       survey === null
         ? []
-        : [defaultSurvey(survey.shards, { ...survey, trustsSilence: !canAsk }), survey.shards];
+        : [defaultSurvey(survey.shards, { ...survey, trustsSilence: false }), survey.shards];
     const [ofDefault] = reported;
     const fragile = reported.flatMap((each) => fragileShards(each, self));
     const concerned = [self, ...fragile.flatMap(({ wanted }) => wanted)];

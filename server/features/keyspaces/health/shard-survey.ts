@@ -61,7 +61,7 @@ export const keptOn = (
 ): KeptReport | undefined =>
   reports.get(id)?.kept?.find((each) => each.group === group && each.clusterId === clusterId);
 
-/** Undefined if the node is down, has no readable log of the shard, or runs an earlier version. */
+/** Undefined if the node is down, or has no readable log of the shard. */
 export function lastEntryOn(survey: ShardSurvey, shard: Shard, id: NodeId): LastEntry | undefined {
   const isMissing = shard.clusterId !== survey.topology.clusterId;
   return (

@@ -75,7 +75,7 @@ export function keyspaceInfo(
   if (shards.some((shard) => shard.clusterId !== clusterId)) return info("missing", []);
   const wanted = shards.flatMap((shard) => shard.wanted);
   const lostShards = shards.filter(hasLostMajority).map(({ number }) => number);
-  // Released programs reject a state that they do not know, and a missing keyspace needs a restore too.
+  // Programs of 1.4.0 reject a state that they do not know, and a missing keyspace needs a restore too.
   if (lostShards.length > 0)
     return { ...info("missing", wanted), lostShards: lostShards.sort((a, b) => a - b) };
   if (shards.some(({ revision }) => revision === 0)) return info("forming", wanted);

@@ -110,9 +110,6 @@ function intendedWait(sources: RepairSources, id: NodeId, afterMs: number): stri
 function clusterObstacle({ shards, leaderId }: RepairSources, id: NodeId): string | null {
   const { topology, reports } = shards;
   if (leaderId === null) return "for a leader of the keyspace default";
-  const leader = reports.get(leaderId);
-  if (leader !== undefined && leader.ofDefault === undefined)
-    return `because node ${leaderId} leads, and its version cannot repair; update it`;
   // If many nodes are down, an outage is more likely than a loss, and their copies could overload the other nodes.
   const down = topology.nodes.filter(({ isUp }) => !isUp).map((node) => node.id);
   if (3 * down.length > topology.nodes.length) {

@@ -46,7 +46,7 @@ export function planVotes({ shards, configuration }: ClusterSurvey): VotePlan {
 export function copyObstacle({ reports }: ShardSurvey, id: NodeId): string | null {
   const report = reports.get(id);
   if (report === undefined) return "down";
-  if (report.ofDefault === undefined) return "of an earlier version";
+  if (report.ofDefault === undefined) return "without a current copy";
   const { isCaughtUp, role, conditions = [], differing = [] } = report.ofDefault;
   // The other conditions of a leader are about the whole keyspace, such as its quota.
   const isHurt = conditions.includes("disk_low") || conditions.includes("repairing");

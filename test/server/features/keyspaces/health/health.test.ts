@@ -330,7 +330,7 @@ test("a member waits for /readyz only after its start", async () => {
   assert.is(await readiness.whyNot(failure), null);
 });
 
-/** Group 0 with the voters 1, 2 and 3 and the learner 4. Its nodes report as an earlier version does. */
+/** Group 0 with the voters 1, 2 and 3 and the learner 4. The reports of its nodes lack that group. */
 function surveyOfDefault(
   scene: Scene,
   { silent = 0, trustsSilence = true, voterCount = 3, nodeCount = 4, drained = 0 } = {},

@@ -43,7 +43,7 @@ interface Scene {
   readonly late?: readonly number[];
   /** This node is still connected to those that are down. */
   readonly reaching?: number;
-  readonly older?: number;
+  readonly starting?: number;
   readonly leaderId?: number | null;
 }
 
@@ -77,7 +77,7 @@ function sourcesOf(scene: Scene): RepairSources {
     const usual = { role: "follower", term: 2, isCaughtUp, bytes: 100, commitIndex: 5 } as const;
     return {
       replicas: voting.includes(id) ? [{ ...usual, group: 1 }] : [],
-      ...(id !== scene.older && { ofDefault: { ...usual, group: 0 } }),
+      ...(id !== scene.starting && { ofDefault: { ...usual, group: 0 } }),
       unreachable: id === scene.reaching ? [] : [...down],
       problems: [],
     };
@@ -148,7 +148,6 @@ const cases: readonly (readonly [name: string, scene: Scene, outcome: RegExp])[]
   ["two of five", { voting: [4, 5, 6, 7, 8], down: [4, 5] }, /^1,2,6,7,8$/],
   ["the target of a move is lost", { voting: [7, 5, 6], wanted: [4, 5, 6] }, /^5,6,7$/],
   ["another node reaches it", { reaching: 9 }, /^4,5,6 \| warn 4 .* connected to node 9;/],
-  ["an older leader", { older: 2 }, /^4,5,6 \| warn 4 .* node 2 leads, and its version/],
   ["no leader", { leaderId: null, downMs: 0 }, /^4,5,6 \| warn 4 .* for a leader/],
   [
     "each other node has its reason",
@@ -162,7 +161,11 @@ const cases: readonly (readonly [name: string, scene: Scene, outcome: RegExp])[]
   ],
   ["the vote stays in its zone", { down: [3] }, /^4,5,6 \| vote 3 to 6$/],
   ["a learner that is behind", { down: [3], behind: [6] }, /^4,5,6 \| vote 3 to 9$/],
-  ["a learner of 0.3", { zones: "abca", voting: [2], down: [1], older: 4 }, /earlier version$/],
+  [
+    "a learner whose replica does not run",
+    { zones: "abca", voting: [2], down: [1], starting: 4 },
+    /without a current copy$/,
+  ],
   [
     "no learner is fit",
     { zones: "abca", voting: [2], down: [1], behind: [4] },
@@ -225,7 +228,10 @@ test("a rebalance hands over only the votes that end the majority of a zone or a
   assert.is(planOf("xxxxxxxxx", { zones: "aabbbbccc" }), "");
   for (const hosts of ["xyzxyzxyz", "xxxyyyyyy"]) assert.is(planOf(hosts), "");
   assert.match(planOf("xxyxyzzzz", { down: [3] }), /^the votes .* node 3 is down$/);
-  assert.match(planOf("xxyxyyyyz", { older: 9 }), /^the votes .* node 9 is of an earlier version$/);
+  assert.match(
+    planOf("xxyxyyyyz", { starting: 9 }),
+    /^the votes .* node 9 is without a current copy$/,
+  );
 });
 
 test("health suggests it only where it was never set, and a spare node exists", () => {
