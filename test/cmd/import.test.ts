@@ -364,15 +364,14 @@ test("with --replace, each batch is one transaction, and a refused one counts no
   assert.equal([writer.count, writer.line], [128, 129]);
 });
 
-test("plain values are sent as bytes, unless a key repeats or the node lacks that route", async () => {
-  const pathsFor = async (batches: string[], isOld: boolean) => {
+test("plain values are sent as bytes, unless a key repeats", async () => {
+  const pathsFor = async (batches: string[]) => {
     const paths: string[] = [];
     const writer = new BatchWriter(
       {
         get: notRead,
         send: async ({ path }) => {
           paths.push(path);
-          if (isOld && path === "/v1/batch") return { ok: false, code: "not_found", detail: "" };
           const bytes = Buffer.from(JSON.stringify({ succeeded: true, results: [], revision: 1 }));
           return { ok: true, status: 200, headers: new Headers(), bytes };
         },
@@ -388,8 +387,7 @@ test("plain values are sent as bytes, unless a key repeats or the node lacks tha
     assert.is(writer.count, batches.join("").length);
     return paths;
   };
-  assert.equal(await pathsFor(["ab", "cc", "d"], false), ["/v1/batch", "/v1/txn", "/v1/batch"]);
-  assert.equal(await pathsFor(["ab", "d"], true), ["/v1/batch", "/v1/txn", "/v1/txn"]);
+  assert.equal(await pathsFor(["ab", "cc", "d"]), ["/v1/batch", "/v1/txn", "/v1/batch"]);
 });
 
 test("a text file is not imported into the ordinary keys if a database is named", async () => {

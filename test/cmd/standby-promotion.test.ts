@@ -15,9 +15,9 @@ const stream = {
   ...{ state: "connecting", source: "", problem: null, sourceRevision: 7, revision: 7 },
   ...{ lagEntries: 0, lagMs: null, receivedBytes: 0, copies: 0 },
 };
-/** The state of a standby of version 1.0.0, which has no `messageWarning`. */
 const info = {
   ...{ ...stream, clusterId: "1", rateBytes: null },
+  messageWarning: "messages between the shards of shop may be lost",
   shards: [0, 1].map((shard) => ({ ...stream, keyspace: "shop", shard })),
 };
 

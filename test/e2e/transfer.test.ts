@@ -8,8 +8,6 @@ import { fillSampleQueue } from "../node/shards/sample-queue.ts";
 import { Cluster } from "./cluster.ts";
 import { createKeyspaceAt } from "./keyspaces.ts";
 import { scenario } from "./scope.ts";
-import { withoutOptions, withoutTurns } from "../server/features/jobs/job-scene.ts";
-import { TestStore } from "../server/test-store.ts";
 import { scripts, shell } from "./shell-scripts.ts";
 
 const hourMs = 3_600_000;
@@ -49,29 +47,20 @@ for (const [how, shiftMs] of [
   );
 }
 
-for (const [knowsJobTurns, order] of [
-  [true, "cba"],
-  [false, "abc"],
-] as const) {
-  scenario(
-    `the jobs of one millisecond are imported ${knowsJobTurns ? "in their order" : "into an older cluster"}`,
-    async (scope) => {
-      const store = new TestStore({ lacks: knowsJobTurns ? [] : withoutTurns });
-      const [source, target] = [await shell(scope), await shell(scope, store)];
-      source.store.timeMs = 100 * hourMs;
-      target.store.timeMs = 95 * hourMs;
-      using from = connect(`127.0.0.1:${source.port}`, { discover: false });
-      using to = connect(`127.0.0.1:${target.port}`, { discover: false });
-      for (const id of "cba") await from.jobs("mail").add(id, { id });
-      await target.run(`$kv export --endpoints 127.0.0.1:${source.port} | $kv import`);
-      for (const id of order) {
-        const job = await to.jobs("mail").take({ wait: 0 });
-        await job?.finish();
-        assert.is(job?.id, id);
-      }
-    },
-  );
-}
+scenario("the jobs of one millisecond are imported in their order", async (scope) => {
+  const [source, target] = [await shell(scope), await shell(scope)];
+  source.store.timeMs = 100 * hourMs;
+  target.store.timeMs = 95 * hourMs;
+  using from = connect(`127.0.0.1:${source.port}`, { discover: false });
+  using to = connect(`127.0.0.1:${target.port}`, { discover: false });
+  for (const id of "cba") await from.jobs("mail").add(id, { id });
+  await target.run(`$kv export --endpoints 127.0.0.1:${source.port} | $kv import`);
+  for (const id of "cba") {
+    const job = await to.jobs("mail").take({ wait: 0 });
+    await job?.finish();
+    assert.is(job?.id, id);
+  }
+});
 
 scenario("jobs with turns keep their times in an export of 1.1.0", async (scope) => {
   const [source, target] = [await shell(scope), await shell(scope)];
@@ -118,22 +107,13 @@ scenario("an import adds no job whose id is held with idUntil", async (scope) =>
 });
 
 scenario("a queue keeps all its options, and a second import doubles nothing", async (scope) => {
-  const older = new TestStore({ lacks: withoutOptions });
-  const [source, target] = [await shell(scope), await shell(scope, older)];
+  const [source, target] = [await shell(scope), await shell(scope)];
   source.store.timeMs = 100 * hourMs;
   target.store.timeMs = 105 * hourMs;
   using from = connect(`127.0.0.1:${source.port}`, { discover: false });
   using to = connect(`127.0.0.1:${target.port}`, { discover: false });
   const assertJobs = await fillSampleQueue(from);
   await target.run(`$kv export --endpoints 127.0.0.1:${source.port} > file`);
-
-  const refused = await target.run("$kv import file");
-  assert.match(
-    refused.err,
-    /would ignore; upgrade all nodes.*0 keys were imported.*--from-line 1\n/,
-  );
-  assert.equal([refused.code, target.store.rows.size], [1, 0]);
-  target.store.upgrade();
 
   assert.is((await target.run("$kv import file")).err, "");
   assert.ok(source.store.rows.has("{mail}/due/_used"));
