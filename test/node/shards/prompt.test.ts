@@ -87,11 +87,9 @@ scenario(
     assert.match(expected, "> list --keys-only\nkey revision expires in\n");
     assert.match(expected, "> getdel brief\nkey value revision expires in\n");
     assert.fixture(await transcriptIn(server, "default", "terminal"), expected);
-    // Both forms of this field are released.
-    assert.match(expected, '"field":"key"');
-    const withPath = expected.replace('"field":"key"', '"field":"then[0].key"');
-    assert.fixture(await transcriptIn(server, "mail", "pipe"), withPath);
-    assert.fixture(await transcriptIn(learner.server, "mail", "terminal"), withPath);
+    assert.match(expected, '"field":"then[0].key"');
+    assert.fixture(await transcriptIn(server, "mail", "pipe"), expected);
+    assert.fixture(await transcriptIn(learner.server, "mail", "terminal"), expected);
   },
 );
 
