@@ -1,14 +1,14 @@
 /**
  * Two versions of kv in one simulation. Both are this program; they differ in the features that they know:
  *
- * - `older` knows no features, like the versions before the first feature.
+ * - `older` knows only the baseline.
  * - `newer` knows all features of this program and one more, `trial`. That feature adds a command whose code
  *   the program has not given to any command, so `older` must stop before an entry that carries it.
  *
  * Simulations with keyspaces run `current`, which knows exactly the features of this program. A standby accepts no others.
  */
 
-import { knownFeatures } from "../../server/state/keys/known-features.ts";
+import { baseline, knownFeatures } from "../../server/state/keys/known-features.ts";
 import type { PutCommand } from "../../server/state/commands/command.ts";
 import { commandHeaderBytes } from "../../server/state/commands/command-header.ts";
 import type { LogEntry } from "../../server/raft/entry.ts";
@@ -18,7 +18,7 @@ export type Version = "older" | "current" | "newer";
 const trial = "trial";
 
 const features: Readonly<Record<Version, readonly string[]>> = {
-  older: [],
+  older: baseline,
   current: knownFeatures,
   newer: [...knownFeatures, trial],
 };

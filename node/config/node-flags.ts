@@ -9,7 +9,8 @@
  */
 
 import { defaultLimits, type Limits } from "../../server/limits.ts";
-import { heldReleases } from "../../server/state/keys/known-features.ts";
+import { heldReleases, type HeldRelease } from "../../server/state/keys/known-features.ts";
+import { UsageError } from "../process/exit.ts";
 import { builtInCluster, parseCluster } from "./cluster-plan.ts";
 import {
   listOf,
@@ -25,6 +26,14 @@ import {
 import type { FlagDeclaration, FlagValues, Setting } from "./flag.ts";
 import { parseClusterId, parseFollowedKeyspaces } from "./follow-settings.ts";
 import { defaultMemoryBytes, parseLimits, parseHistory } from "./limit-settings.ts";
+
+function parseHold(setting: Setting): HeldRelease {
+  const { text, from } = setting;
+  if (!/^1\.[1-3]\.0$/.test(text)) return oneOf(heldReleases)(setting);
+  throw new UsageError(
+    `${from} ${text} is too old for this version: restart all nodes on 1.4.0 without the hold first, or stop all nodes and start all of them without it`,
+  );
+}
 
 export interface NodeFlagDeclaration extends FlagDeclaration {
   /** Throws a `UsageError` if the value is wrong. Without a parser, the value is the `Setting`. */
@@ -92,8 +101,8 @@ export const nodeFlags = {
   },
   "features-of": {
     value: "VERSION",
-    help: "Use only the features and formats of this release, such as 1.2.0, so that an upgrade can be undone",
-    parse: oneOf(heldReleases),
+    help: "Use only the features and formats of this release, such as 1.4.0, so that an upgrade can be undone",
+    parse: parseHold,
     ignoresEmptyVariable: true,
     field: "featuresOf",
   },

@@ -5,6 +5,7 @@
  */
 
 import { formatAddress, parseAddress } from "../../server/socket/address.ts";
+import { lackOfBaseline } from "../../server/replica/members/features.ts";
 import { featuresOfRelease } from "../../server/state/keys/known-features.ts";
 import {
   Formation,
@@ -292,6 +293,11 @@ export class Peers {
     if (!this.#options.directory()) return { reason: "malformed", detail: "still starting" };
     if (this.#options.isStandby()) return { reason: "malformed", detail: "this is a standby" };
     const roster = this.#roster;
+    const outdated = lackOfBaseline(peer);
+    if (outdated) {
+      if (!roster && peer.clusterId !== null) this.#metCluster(peer);
+      return outdated;
+    }
     if (roster) {
       const rejection = roster.judge(peer);
       if (rejection) this.#noteNewcomer(peer, rejection);

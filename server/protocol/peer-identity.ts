@@ -50,7 +50,7 @@ export interface PeerIdentity {
 
 const isZoneName = (text: string): boolean => /^[a-z0-9_.-]{1,63}$/.test(text);
 
-/** The zone that a user means, or null if the name is invalid. Capitals become lowercase, because version 1.0.0 rejects a peer with them. */
+/** The zone that a user means, or null if the name is invalid. Capitals become lowercase. */
 export function zoneNamed(text: string): string | null {
   const zone = text.toLowerCase();
   return isZoneName(zone) ? zone : null;

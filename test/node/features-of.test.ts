@@ -7,6 +7,7 @@ import { version } from "../../node/process/version.ts";
 import { type EmbeddedNode, startNode } from "../../node/start-node.ts";
 import { renderStatus } from "../../server/features/cluster/status-text.ts";
 import {
+  baseline,
   featuresOfRelease,
   heldReleases,
   isOnRequest,
@@ -16,11 +17,12 @@ import { formationMs } from "../e2e/cluster.ts";
 import { freePorts } from "../e2e/ports.ts";
 import { scopedTest } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
-import { releasedHolds } from "../released/held-releases.ts";
+import { releasedFeatures as heldFeatures } from "../released/held-releases.ts";
 import { startMembers } from "./embedded-nodes.ts";
 import { startSingleNode } from "./single-node.ts";
 
-const [{ version: featuresOf, features: heldFeatures }] = releasedHolds;
+const featuresOf = "1.4.0";
+const newer = "late-child-results";
 
 const ask = (node: EmbeddedNode, path: string, init?: RequestInit): Promise<Response> =>
   node.fetch(new Request(`http://localhost${path}`, init));
@@ -32,17 +34,22 @@ const untilEnabled = (node: EmbeddedNode, feature: string) =>
   );
 
 test("a hold has exactly the features of the released executable", () => {
-  for (const hold of releasedHolds)
-    assert.equal(featuresOfRelease(hold.version).toSorted(), hold.features);
-  assert.equal(heldReleases, [...new Set([...releasedHolds.map((hold) => hold.version), version])]);
+  assert.equal(featuresOfRelease(featuresOf).toSorted(), heldFeatures);
+  assert.equal(
+    baseline,
+    heldFeatures.filter((name) => !isOnRequest(name)),
+  );
+  assert.equal(heldReleases, [featuresOf, version]);
 });
 
 test("the flag and the variable take a release, and an error lists the releases", () => {
   const holdOf = (text: string) => nodeConfig({ nodeid: "1" }, { KV_FEATURES_OF: text }).featuresOf;
-  assert.equal(["1.2.0", ""].map(holdOf), ["1.2.0", null]);
-  assert.is(nodeConfig({ nodeid: "1", "features-of": "1.1.0" }, {}).featuresOf, "1.1.0");
-  for (const text of ["1.0.0", "1.2", "v1.2.0", "99.0.0"])
-    assert.throws(() => holdOf(text), /KV_FEATURES_OF \S+ is not one of 1\.1\.0, 1\.2\.0/);
+  assert.equal(["1.4.0", ""].map(holdOf), ["1.4.0", null]);
+  assert.is(nodeConfig({ nodeid: "1", "features-of": "1.4.0" }, {}).featuresOf, "1.4.0");
+  for (const text of ["1.0.0", "1.4", "v1.4.0", "99.0.0"])
+    assert.throws(() => holdOf(text), /KV_FEATURES_OF \S+ is not one of 1\.4\.0, 2\.0\.0/);
+  for (const text of ["1.1.0", "1.3.0"])
+    assert.throws(() => holdOf(text), /restart all nodes on 1\.4\.0 without the hold first/);
 });
 
 scopedTest(
@@ -70,21 +77,13 @@ scopedTest(
     );
     const status = await statusAt(free);
     assert.equal([status.features, status.featuresOf], [heldFeatures, undefined]);
-    assert.match(renderStatus(status), /^member +3, .*held to 1\.1\.0$/m);
-    assert.match(renderStatus(await statusAt(held)), /^hold +features of 1\.1\.0/m);
-    const putDated = (node: EmbeddedNode) =>
-      node.kv.put("a", "1", { expiresAt: new Date(Date.now() + 3_600_000) });
-    for (const node of [free, held])
-      assert.match(
-        await putDated(node).then(() => "stored", String),
-        /--features-of.*deadlines: 3;/,
-      );
+    assert.match(renderStatus(status), /^member +3, .*held to 1\.4\.0$/m);
+    assert.match(renderStatus(await statusAt(held)), /^hold +features of 1\.4\.0/m);
 
     await held.stop();
     const again = await startNode(options[2]);
     scope.onEnd(() => again.stop());
-    await untilEnabled(free, "deadlines");
-    await putDated(free);
+    await untilEnabled(free, newer);
   },
 );
 
@@ -100,13 +99,13 @@ scopedTest("a single node is held, and rejects a hold that comes too late", asyn
   }
   {
     await using node = await startNode(options);
-    await untilEnabled(node, "deadlines");
+    await untilEnabled(node, newer);
   }
   const said = await startNode({ ...options, featuresOf }).then(
     (node) => node.stop().then(() => "started"),
     String,
   );
-  assert.match(said, /featuresOf.* already in force: deadlines/, said);
+  assert.match(said, /featuresOf.* already in force: late-child-results/, said);
   await using node = await startNode(options);
   assert.is((await node.kv.get("a"))?.text(), "kept");
 });
@@ -115,7 +114,7 @@ scopedTest(
   "a held standby and a new held member take no newer feature, and name the flag",
   async (scope) => {
     const { node, raft, port } = await startSingleNode(scope);
-    await untilEnabled(node, "deadlines");
+    await untilEnabled(node, newer);
     const ports = await freePorts(4);
     const own = (at: number): string => `2=127.0.0.1:${ports[at]}/127.0.0.1:${ports[at + 1]}`;
     for (const role of [
@@ -131,7 +130,7 @@ scopedTest(
         dataDir: scope.temporaryDirectory(),
         log: (line) => void (log += `${line}\n`),
       });
-      await until("the log names the flag", formationMs, () => log.includes("--features-of 1.1.0"));
+      await until("the log names the flag", formationMs, () => log.includes("--features-of 1.4.0"));
       assert.equal((await statusAt(held)).features, []);
     }
   },

@@ -2,6 +2,7 @@
 
 import type { Answer, Ask } from "../../server/protocol/peer-message.ts";
 import type { EnclosedMessage } from "../../server/replica/loop/enclosed-message.ts";
+import { baseline } from "../../server/state/keys/known-features.ts";
 
 type Sample = readonly [EnclosedMessage["type"], Ask | Answer];
 
@@ -50,7 +51,9 @@ export const recorded: readonly Sample[] = [
     "clusterAnswer",
     answer(
       7,
-      '{"ok":true,"configuration":{"revision":0,"members":[{"id":1,"role":"voter","raft":"raft-1:1","http":"http-1:1","incarnation":"1"},{"id":2,"role":"voter","raft":"raft-2:1","http":"http-2:1","incarnation":"2"},{"id":3,"role":"voter","raft":"raft-3:1","http":"http-3:1","incarnation":"3"}],"retired":[],"successors":[]}}',
+      '{"ok":true,"configuration":{"revision":0,"members":[{"id":1,"role":"voter","raft":"raft-1:1","http":"http-1:1","incarnation":"1"},{"id":2,"role":"voter","raft":"raft-2:1","http":"http-2:1","incarnation":"2"},{"id":3,"role":"voter","raft":"raft-3:1","http":"http-3:1","incarnation":"3"}],"retired":[],"successors":[],"features":' +
+        JSON.stringify(baseline) +
+        "}}",
     ),
   ],
   [

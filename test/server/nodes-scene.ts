@@ -44,7 +44,7 @@ class MemberHost extends SceneHost {
 
   get identity(): PeerIdentity {
     if (this.roster) return this.roster.identity;
-    const { id, incarnation, features } = this;
+    const { id, incarnation, knownFeatures: features } = this;
     const members = this.plan.map((each) => ({ ...memberNamed(each, ""), incarnation: null }));
     return { nodeId: id, incarnation, clusterId: null, members, revision: 0, features };
   }
@@ -56,7 +56,7 @@ interface SceneOptions extends Pick<HostOptions, "logSizes" | "onOpened"> {
   readonly limits?: Partial<Limits>;
   /** Makes the `database` of each host. Default: the hosts have simulated state machines. */
   readonly database?: () => StateMachine;
-  /** The features that all founders know at first. */
+  /** The features that all founders know at first, beside the baseline. */
   readonly features?: readonly string[];
   /** The time of another group on the same machines. */
   readonly time?: TestTime;
@@ -153,7 +153,7 @@ export class SimulatedNodes {
       inform: (text) => this.notices.push(text),
       warn: (text) => this.warnings.push(text),
     });
-    const { incarnation, features } = host;
+    const { incarnation, knownFeatures: features } = host;
     host.roster = new Roster({
       ...{ self: id, incarnation, features, address: memberNamed(id, "") },
       clusterId: must(host.formed, "the node is a member").clusterId,

@@ -12,6 +12,7 @@ import type { NodeId } from "../../server/raft/entry.ts";
 import type { ReplicaOptions } from "../../server/replica/loop/replica-options.ts";
 import { Replica } from "../../server/replica/loop/replica.ts";
 import type { Formed } from "../../server/replica/members/formation.ts";
+import { baseline } from "../../server/state/keys/known-features.ts";
 import type { StateMachine } from "../../server/state/keys/port.ts";
 import { createGroup, openGroup } from "../../storage/directory/group-files.ts";
 import type { GroupFiles, GroupOptions } from "../../storage/directory/group-files.ts";
@@ -52,8 +53,10 @@ export class SceneHost {
   replica: Replica | null = null;
   /** The error that has ended the replica. */
   died: unknown = null;
-  /** The features that the next start knows. None by default, so that a new feature shifts no log indexes. */
+  /** The features that the next start knows beside the baseline. None by default, so that a new feature shifts no log indexes. */
   features: readonly string[] = [];
+  /** If true, no entry has to add the baseline, and the first write needs no commit before it. */
+  isFormedWithBaseline = true;
   readonly #options: HostOptions;
   readonly #group: GroupOptions;
 
@@ -68,6 +71,10 @@ export class SceneHost {
     this.#group = { disk: this.disk, directory, group: 0, drawSalt, owner: 7 };
   }
 
+  get knownFeatures(): readonly string[] {
+    return [...new Set([...baseline, ...this.features])];
+  }
+
   get log(): RaftLog {
     return must(this.files, "the node runs").log;
   }
@@ -80,9 +87,9 @@ export class SceneHost {
 
   /** Opens the files, and creates a replica that has not started yet. Throws if damage cannot be repaired. */
   open(wiring: Wiring): Replica {
-    const { id, incarnation, features, disk } = this;
+    const { id, incarnation, disk, knownFeatures: features } = this;
     const { clusterId, members } = must(this.formed, "the node is a member");
-    const formed = configuration(members);
+    const formed = configuration(members, this.isFormedWithBaseline ? { features: baseline } : {});
     const files = this.#openFiles((newest) => hasOtherVoter(newest ?? formed, id));
     const { log, hardState, machine, note: repairs } = files;
     const drawId = this.#group.drawSalt;

@@ -11,7 +11,6 @@ import {
   transactionOf,
   type TransactionOperation,
 } from "../../server/state/commands/transaction.ts";
-import { isActive } from "../../server/state/keys/known-features.ts";
 import type { Random } from "../raft/random.ts";
 import { quietLeftMs } from "./quiet.ts";
 import type { SimWorld } from "./world.ts";
@@ -56,11 +55,7 @@ export class MixedWrites {
     if (!life) return;
     const [first] = then;
     const transaction = { ...transactionOf([], first as TransactionOperation), then };
-    const commands = [encodeCommand(transaction)];
-    // A member of an earlier version may still be there.
-    if (isActive(life.replica.configurations.committed, "deno-kv")) {
-      commands.push(encodeCommand(this.#denoWrite()));
-    }
+    const commands = [encodeCommand(transaction), encodeCommand(this.#denoWrite())];
     process.enter(life, () => {
       for (const command of commands) {
         life.replica.write(command, (answer) => {

@@ -127,7 +127,6 @@ export function drawOptions(seed: number, without: ReadonlySet<SimFault> = new S
   const upgrading = random.stream("upgrading");
   const upgradeTimeouts = upgrading.pick([0, 0, 0, 0, 1, 4]);
   const repeatsRequests = upgradeTimeouts > 0 && random.stream("repeating").below(3) > 0;
-  // A read lease needs a feature, which the older version lacks.
   const leasing = random.stream("leasing");
   const hasReadLease = leasing.pick([false, false, false, false, true]);
   const onlyVersion = hasReadLease ? "newer" : "older";

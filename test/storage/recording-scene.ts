@@ -3,7 +3,7 @@
 import { SimDisk } from "../../lab/world/disk.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { Watches } from "../../server/replica/watch/watches.ts";
-import { featuresOfRelease } from "../../server/state/keys/known-features.ts";
+import { baseline } from "../../server/state/keys/known-features.ts";
 import { HistoryFiles } from "../../storage/history/history-files.ts";
 import { Random } from "../raft/random.ts";
 import type { Scene } from "./store-scene.ts";
@@ -18,7 +18,11 @@ const clock = {
 };
 
 export function recordChanges(scene: Scene): HistoryFiles {
-  scene.bringIntoForce([...featuresOfRelease("1.3.0")]);
+  scene.bringIntoForce([
+    ...baseline.filter((name) => name !== "job-groups" && name !== "step-records"),
+    "keyspaces",
+    "shards",
+  ]);
   const machine = scene.store;
   const limits = { ...defaultLimits, historySegmentChanges: 500 };
   const place = { disk: new SimDisk(new Random(1)), directory: "group/history" };

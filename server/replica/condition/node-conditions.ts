@@ -12,7 +12,7 @@
  * pulses spread. During an alert, a timer *beats*: it measures the delay of the loop, and sends several pulses a second. Silence
  * is counted in beats, so a node does not blame its peers for a pause of its own.
  *
- * A node of an earlier version sends no pulses. It is never sick, and it is no witness.
+ * A node from which no pulse has come is never sick, and it is no witness.
  *
  * `peer-activity.ts` records when each peer has last responded, and defines the other words for a peer that does not keep up.
  */
@@ -111,11 +111,6 @@ export class NodeConditions {
   /** Null if the node is well, or if nothing is known about it. */
   sicknessOf(id: NodeId): Sickness | null {
     return this.#sick.get(id) ?? null;
-  }
-
-  /** Whether the peer sends pulses. */
-  isKnown(id: NodeId): boolean {
-    return this.#peers.has(id);
   }
 
   /** A node whose disk has stalled counts as down. */
@@ -221,7 +216,7 @@ export class NodeConditions {
     if (!this.#told.has(from)) this.#send(carrier);
   }
 
-  /** The peer may come back with an earlier version, so only its silence is remembered. */
+  /** The peer may come back as a new process, so only its silence is remembered. */
   disconnected(id: NodeId): void {
     const peer = this.#peers.get(id);
     if (peer !== undefined && this.#isSilent(peer)) peer.isLost = true;

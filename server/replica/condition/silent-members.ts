@@ -9,7 +9,6 @@
 import type { ReplicaPorts } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Raft } from "../../raft/raft.ts";
-import { isActive } from "../../state/keys/known-features.ts";
 
 export interface SilentMembersOptions extends Pick<
   ReplicaPorts,
@@ -54,8 +53,7 @@ export class SilentMembers {
     if (nowMs - this.#checkedMs < checkMs) return;
     this.#checkedMs = nowMs;
     const { raft, report, self } = this.#options;
-    const { committed } = raft.configurations.newest;
-    if (report === undefined || !isActive(committed, "node-reports")) return;
+    if (report === undefined) return;
     const others = raft.configuration.members.filter(({ id }) => id !== self);
     this.#checks = new Map(others.map(({ id }) => [id, this.#check(id)]));
   }

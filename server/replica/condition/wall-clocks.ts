@@ -115,7 +115,7 @@ export class WallClocks {
     return this.#monotonicMs < this.#awaitedUntilMs;
   }
 
-  /** Call it with each message of a member. Versions up to 1.0.0 send no pulses, so the wait for them has a limit. */
+  /** Call it with each message of a member. Pulses may be lost, so the wait for them has a limit. */
   contacted(): void {
     if (this.#awaitedUntilMs === Infinity)
       this.#awaitedUntilMs = this.#options.clock.monotonicMs() + settleMs;

@@ -15,7 +15,7 @@ export type Floors = ReadonlyMap<NodeId, number>;
 
 /** How long a request waits for members that are slow to answer. */
 const answerMs = 1_000;
-/** A member that has not answered is awaited again after this time. A node of an earlier version never answers. */
+/** A member that has not answered is awaited again after this time. */
 const silentMs = 10_000;
 
 interface Question {

@@ -32,7 +32,7 @@ interface Search {
   /** The members that have nothing to offer for the current floor. */
   readonly empty: Set<NodeId>;
   readonly failures: Map<NodeId, number>;
-  /** The unanswered questions in a row. A node of an earlier version never answers. */
+  /** The unanswered questions in a row. */
   readonly silences: Map<NodeId, { readonly count: number; readonly atMs: number }>;
   onlySource: NodeId | null;
 }

@@ -1,6 +1,6 @@
 /**
  * The messages with which replicas copy their history. Each is the body of an `ask`: a line of JSON, and for a `part` its
- * bytes. A node of an earlier version ignores such a body.
+ * bytes.
  */
 
 import { Buffer } from "node:buffer";

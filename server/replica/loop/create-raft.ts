@@ -1,7 +1,7 @@
 /** Starts the Raft core from what is on this node's disk. */
 
 import { raftLimits } from "../../limits.ts";
-import { featureSurvey, withAgreedFeatures } from "../members/features.ts";
+import { featureSurvey, withAgreedFeatures, withBaseline } from "../members/features.ts";
 import { Raft, type RaftOptions } from "../../raft/raft.ts";
 import { committedRule, knownCommitIndex } from "../../raft/step.ts";
 import { CommitLost, savedCommitIndex } from "./lost-commit.ts";
@@ -19,7 +19,8 @@ export function createRaft(
     incarnation,
     configuration,
     // Asked only while the log is empty, so `configuration` is still the newest one.
-    firstConfiguration: () => withAgreedFeatures(configuration, featureSurvey(options)),
+    firstConfiguration: () =>
+      withBaseline(configuration, withAgreedFeatures(configuration, featureSurvey(options))),
     hardState: hardState.current,
     reader: log,
     appliedIndex: machine.applied.appliedIndex,

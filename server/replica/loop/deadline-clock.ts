@@ -5,7 +5,6 @@
 
 import { isOverdue, msSince, type Moment } from "../../state/commands/dates.ts";
 import { areDatesHeld } from "../../state/keys/expire.ts";
-import { isActive } from "../../state/keys/known-features.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 
 export interface ExpiryState {
@@ -49,11 +48,6 @@ export class DeadlineClock {
     this.#term = appliedTerm;
     const isHeld = mayBeHeld && machine.readRows(areDatesHeld);
     this.#earliest = { appliedIndex, ttlMs, dateMs: isHeld ? null : nextDateMs, isHeld };
-  }
-
-  /** Whether `expire` may name keys. */
-  get namesKeys(): boolean {
-    return isActive(this.#options.raft.configurations.newest.committed, "deadlines");
   }
 
   get now(): Moment {

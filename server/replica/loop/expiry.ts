@@ -14,7 +14,6 @@ import type { NodeId } from "../../raft/entry.ts";
 import type { Progress } from "../../raft/progress.ts";
 import { encodeCommand } from "../../state/commands/command-codec.ts";
 import { expiredPerEntry } from "../../state/rows/deadlines.ts";
-import { isActive } from "../../state/keys/known-features.ts";
 import { nextRequestEndMs } from "../../state/keys/stored-requests.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 import { RoundPace } from "./round-pace.ts";
@@ -99,9 +98,7 @@ export class Expiry {
     const { deadlines, machine, raft, logTime } = this.#options;
     const { nextDeadlineMs } = machine;
     const { role } = raft;
-    const sweepMs = isActive(machine.applied.configuration, "lasting-requests")
-      ? nextRequestEndMs(machine.requests) + sweepDelayMs
-      : Infinity;
+    const sweepMs = nextRequestEndMs(machine.requests) + sweepDelayMs;
     if (!deadlines.hasDeadlines && sweepMs === Infinity) return false;
     if (role.kind !== "leader" || role.transfer !== null) return false;
     const timeMs = logTime.nowMs(role.logTimeMs);

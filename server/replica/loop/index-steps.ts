@@ -10,7 +10,6 @@
 import { machineNumbers } from "../../state/commands/command-header.ts";
 import { encodeIndexCommand, type IndexStep } from "../../state/commands/field-index.ts";
 import { dueSteps, stepKeys } from "../../state/indexes/steps.ts";
-import { isActive } from "../../state/keys/known-features.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 import { RoundPace } from "./round-pace.ts";
 
@@ -59,7 +58,6 @@ export class IndexSteps {
   #due(): IndexStep[] {
     const { groupSpace, machine, quota, raft } = this.#options;
     if (raft.role.kind !== "leader" || raft.role.transfer !== null) return [];
-    if (!isActive(machine.applied.configuration, "indexes")) return [];
     // A lack of space pauses builds. The other steps free space.
     return machine
       .readRows(dueSteps)

@@ -163,10 +163,7 @@ export class LeaderChoice {
     return this.#isSick(id) || (raft.role.kind === "leader" && !members().isAnswering(id));
   };
 
-  /**
-   * A leader accepts no writes during a transfer, so the pause between two attempts grows. That also limits the elections if a
-   * node of an earlier version keeps returning the leadership.
-   */
+  /** A leader accepts no writes during a transfer, so the pause between two attempts grows. */
   #leave(): void {
     const { conditions, inform, limits, members, raft, self } = this.#options;
     if (this.#rankOf(self) < ranks.evicted) {
@@ -178,10 +175,7 @@ export class LeaderChoice {
     const { atMs = -Infinity, pauseMs = limits.electionTimeoutMs } = this.#attempt ?? {};
     if (nowMs < atMs + pauseMs) return;
     const able = this.#connectedVoters.filter((id) => members().isCaughtUp(id));
-    const better = able.filter((id) => this.#isBetter(id));
-    // A leader of version 1.0.0 would return the leadership, and reject writes while any disk is full.
-    const to =
-      this.successor(better.filter((id) => conditions.isKnown(id))) ?? this.successor(better);
+    const to = this.successor(able.filter((id) => this.#isBetter(id)));
     if (to === null || !raft.transferLeadership(to)) return;
     const pauseMsMax = pauseTimeoutsMax * limits.electionTimeoutMs;
     this.#attempt = { atMs: nowMs, pauseMs: Math.min(2 * pauseMs, pauseMsMax) };

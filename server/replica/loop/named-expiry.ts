@@ -20,7 +20,6 @@ import {
   readCommandHeader,
 } from "../../state/commands/command-header.ts";
 import { expireCommandsOf, namedKeysIn } from "../../state/keys/expire.ts";
-import { isActive } from "../../state/keys/known-features.ts";
 import { needsOfCommand } from "../../state/needs.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 
@@ -58,11 +57,8 @@ export class NamedExpiry {
     if (raft.role.kind !== "leader") return frames;
     deadlines.update();
     const isNew = this.#hasOlderEntries;
-    // After a restart, the leader may not know yet that the feature is committed, and with it dated rows.
-    if (isNew && !deadlines.namesKeys && isActive(raft.configurations.newest.current, "deadlines"))
-      return null;
     const names = isNew || deadlines.mayHaveOverdue || (this.#isLagging && deadlines.hasDeadlines);
-    if (!(names || frames.some(isExpiry)) || !deadlines.namesKeys) return frames;
+    if (!names && !frames.some(isExpiry)) return frames;
     const keys = names ? keysOf(frames.filter((frame) => !isExpiry(frame))) : [];
     const { wallMs } = deadlines.now;
     if (wallMs === undefined && (isNew || deadlines.dates === "waiting")) {

@@ -31,7 +31,7 @@ export class OverdueLeases {
   tick(): void {
     const { deadlines, machine, raft } = this.#options;
     if (raft.role.kind !== "leader" || raft.role.transfer !== null) return;
-    if (deadlines.sinceFirstMs < lateMsMin || !deadlines.namesKeys) return;
+    if (deadlines.sinceFirstMs < lateMsMin) return;
     if (this.#step === "idle") {
       const fetching = machine.prefetch([
         { kind: "range", range: this.#rest, limit: pageRows, use: "keys" },

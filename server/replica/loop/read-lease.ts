@@ -30,7 +30,6 @@ import type { NodeId, Term } from "../../raft/entry.ts";
 import { hasCommittedInTerm } from "../../raft/leader.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
-import { isActive } from "../../state/keys/known-features.ts";
 import { elapsedSince, readClocks, type ClockReading } from "./clock-reading.ts";
 
 export interface ReadLeaseOptions {
@@ -135,7 +134,6 @@ export class ReadLease {
     // No promise delays the election of a transfer. Its message may arrive even after the transfer was aborted.
     if (role.hasSentTimeoutNow) return false;
     const { current, committed } = raft.configurations.newest;
-    // An older version makes no promises, and does not know the messages.
-    return current === committed && isActive(committed, "read-leases");
+    return current === committed;
   }
 }

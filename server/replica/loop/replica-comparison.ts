@@ -113,7 +113,7 @@ interface Reply {
   readonly marks: Marks;
   /**
    * The last verdict that the sender has received names members, so the sender needs a new verdict. The leader cannot know
-   * that, because verdicts get lost and leaders change. Versions up to 1.1.0 set it only while the sender rejects requests.
+   * that, because verdicts get lost and leaders change.
    */
   readonly isDoubted: boolean;
 }

@@ -1,7 +1,7 @@
 /**
  * Brings commands into the log. A leader proposes the commands of its own clients and those that other nodes
  * forward to it. Any other node forwards the commands of its clients to the leader. The answer to a client
- * comes when its node applies the entry.
+ * comes when its node applies the entry. Until the baseline of features is committed, all commands wait as without a leader.
  *
  * During a shortage of space, the leader tries each command on its rows (`space-reserve.ts`). The command then waits until
  * these rows are fetched from the disk.
@@ -28,6 +28,7 @@ import {
   readCommandHeader,
 } from "../../state/commands/command-header.ts";
 import { indexListIn } from "../../state/indexes/index-list.ts";
+import { hasBaseline } from "../../state/keys/known-features.ts";
 import type { Fetching, Prefetcher } from "../../state/keys/prefetch.ts";
 import { needsOfWrite } from "../../state/needs.ts";
 import { machines } from "../../state/machines.ts";
@@ -111,7 +112,12 @@ export class WriteRouter {
     }
     if (leaderId === null) return;
     if (leaderId === this.#options.self) this.#proposeWaiting();
-    else if (this.#options.network.isConnected(leaderId)) this.#forwardWaiting(leaderId);
+    else if (this.#hasBaseline && this.#options.network.isConnected(leaderId))
+      this.#forwardWaiting(leaderId);
+  }
+
+  get #hasBaseline(): boolean {
+    return hasBaseline(this.#options.raft.configurations.newest.committed);
   }
 
   #noteLeader(): void {
@@ -130,6 +136,8 @@ export class WriteRouter {
     if (role.kind !== "leader" || role.transfer !== null) return;
     const timeMs = this.#options.logTime.nowMs(role.logTimeMs);
     const shortages = this.#shortages();
+    // A full disk can keep the baseline from its commit, so a shortage still rejects writes.
+    if (shortages.length === 0 && !this.#hasBaseline) return;
     let count = Infinity;
     if (shortages.length > 0) {
       const pending = this.#options.writes;
@@ -179,7 +187,8 @@ export class WriteRouter {
   #propose(frames: readonly Uint8Array[], timeMs: number): ReturnType<Raft["propose"]> {
     const { groupSpace, namedExpiry, raft } = this.#options;
     if (groupSpace.awaitsSuccessor) return { ok: false, error: "transferring" };
-    const entries = namedExpiry.entriesFor(frames);
+    // A follower of 1.4.0 does not wait for the baseline.
+    const entries = this.#hasBaseline ? namedExpiry.entriesFor(frames) : null;
     if (entries === null) return { ok: false, error: "overloaded" };
     const proposed = raft.propose(entries.map((data) => ({ data, timeMs })));
     for (const reserve of this.#reserves.values()) reserve.proposed(raft.log.lastIndex);

@@ -81,7 +81,7 @@ export class ClusterRequests {
 
   /** Sends a request to the leader. `done` is called exactly once, never before this call returns. */
   ask(request: ClusterRequest, done: (answer: ClusterAnswer) => void): void {
-    // A leader of an older version would not understand the request, so this node checks the versions too.
+    // A leader that does not know the feature would not understand the request, so this node checks the versions too.
     const { membership } = this.#options;
     const obstacle = request.kind === "enable" ? membership.obstacleTo(request.feature) : null;
     const failure = this.#asked.length >= requestsMax ? overloaded : obstacle;

@@ -12,6 +12,14 @@
  *   4. From then on a node that does not know the feature is refused by the others, and a node that finds it
  *      in its own configuration ends (`refuseNewerFeatures`).
  *
+ * The features that version 1.4.0 enables by itself are the *baseline*. Data of an older release, and a new group, lack it:
+ *
+ *   1. A peer that does not know the baseline is refused (`lackOfBaseline`).
+ *   2. So a leader adds it at once, even if members are absent (`Membership.addBaseline`).
+ *   3. A replica holds all writes until that entry is committed (`../loop/write-router.ts`). Reads pass.
+ *
+ * Only an entry switches all replicas at one index, because they stop at different places of the log.
+ *
  * A *hold* (`--features-of`) makes a node know only the features of an earlier release. So it stops step 2 as a node of
  * that release does, and the cluster can go back. This works only if every new stored format waits for a feature: also a
  * format of the log, the history, a backup, an archive or its spool.
@@ -37,8 +45,10 @@ import {
   isOnRequest,
   knownFeatures,
   membersWithoutKeyspacesMax,
+  missingOfBaseline,
 } from "../../state/keys/known-features.ts";
 import { NewerEntry } from "../../state/keys/newer-entry.ts";
+import type { PeerRejection } from "./rejection-reasons.ts";
 
 /** Features in force that a node with these does not know. */
 export const missingFeatures = (
@@ -65,6 +75,20 @@ export function refuseNewerFeatures(
   if (missing.length === 0) return;
   const at = index(configuration.revision);
   throw missing.every(isKnownFeature) ? new ExcludedFeatures(at, missing) : new NewerEntry(at);
+}
+
+/** Null if the peer knows the baseline. */
+export function lackOfBaseline({
+  nodeId,
+  features,
+  featuresOf: hold,
+}: PeerIdentity): PeerRejection | null {
+  if (missingOfBaseline(features).length === 0) return null;
+  const step = hold
+    ? `runs with --features-of ${hold}: restart it on 1.4.0 without the hold first`
+    : "runs a version of kv before 1.4.0: upgrade it to 1.4.0 first";
+  const detail = `node ${nodeId} ${step}, or stop all nodes and start all of them on 2.0.0 or later`;
+  return { reason: "wrongVersion", detail };
 }
 
 export interface FeatureSurvey {
@@ -108,6 +132,16 @@ export function withAgreedFeatures(
   const open = survey.known.filter((name) => !features.includes(name) && !isOnRequest(name));
   const added = open.filter((name) => membersLacking(name, configuration, survey).length === 0);
   return added.length === 0 ? null : withAddedFeatures(configuration, added);
+}
+
+/** Adds the baseline, which waits for no member. `agreed` has the other features of the same entry. Null if nothing is new. */
+export function withBaseline(
+  configuration: Configuration,
+  agreed: Configuration | null,
+): Configuration | null {
+  const next = agreed ?? configuration;
+  const missing = missingOfBaseline(next.features);
+  return missing.length === 0 ? agreed : withAddedFeatures(next, missing);
 }
 
 export const withAddedFeatures = (

@@ -20,6 +20,7 @@ import {
   membersLacking,
   withAddedFeatures,
   withAgreedFeatures,
+  withBaseline,
 } from "./features.ts";
 import {
   changed,
@@ -37,6 +38,7 @@ import { majority } from "../../raft/quorum.ts";
 import type { Raft } from "../../raft/raft.ts";
 import {
   featuresForMembers,
+  hasBaseline,
   isActive,
   membersWithoutKeyspacesMax,
   type Feature,
@@ -149,12 +151,24 @@ export class Membership implements LeaderView, MemberView {
     setNewest(this.#joinRequests, [id, { request, atMs, sinceMs }], newcomersMax);
   }
 
+  /** A leader whose configuration lacks the baseline proposes it before anything else. */
+  addBaseline(): void {
+    const { raft, steer } = this.#options;
+    const { current } = raft.configurations.newest;
+    if (hasBaseline(current) || raft.role.kind !== "leader") return;
+    // A shard gets its other features from group 0.
+    const agreed = steer ? null : withAgreedFeatures(current, featureSurvey(this.#options));
+    const next = withBaseline(current, agreed);
+    if (next !== null) raft.proposeConfiguration(next, sameTime);
+  }
+
   /** Makes the next automatic step, if there is one. */
   tick(): void {
     const { raft, limits, steer } = this.#options;
     const { atMs, newer } = this.#commits;
     if (this.#nowMs() - atMs >= limits.electionTimeoutMs)
       this.#commits = { atMs: this.#nowMs(), newer: raft.log.commitIndex, older: newer };
+    this.addBaseline();
     const { current, committed } = raft.configurations.newest;
     if (raft.role.kind !== "leader") this.#transfer = null;
     if (raft.role.kind !== "leader" || current !== committed) return;

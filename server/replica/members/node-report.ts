@@ -22,7 +22,6 @@ const reportShape = v.object({
   uptimeSeconds: count,
   residentBytes: count,
   disk: v.object({ freeBytes: count, state: v.picklist(["ok", "low"]) }),
-  /** Versions up to 1.3.0 lack the field. */
   room: v.optional(diskFiguresJson),
   requests: v.object({ read: count, write: count, failed: count }),
   latency: v.object({ le: counts, counts }),

@@ -11,7 +11,6 @@
 import { delay } from "../../base/delay.ts";
 import type { AskReport, MemberReport } from "../../protocol/peer-message.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
-import { isActive } from "../../state/keys/known-features.ts";
 import type { ReplicaPorts } from "../../ports.ts";
 import type { Raft } from "../../raft/raft.ts";
 
@@ -34,7 +33,7 @@ interface StoredReport extends Omit<ReceivedReport, "ageMs"> {
   readonly atMs: number;
 }
 
-/** Most of it is for the replicas of shards. A member of an earlier version drops a report above 4 KiB, and has no shards. */
+/** Most of it is for the replicas of shards. */
 export const reportBytesMax = 32_768;
 /** The minimum time between two questions. It is shorter than the pause of a client that asks once a second. */
 const askMs = 900;
@@ -82,8 +81,6 @@ export class NodeReports {
   #ask(): void {
     const { clock, network, raft, self } = this.#options;
     this.#askedMs = this.#nowMs();
-    // A member of an earlier version would close the connection.
-    if (!isActive(raft.configurations.newest.committed, "node-reports")) return;
     this.#awaited.clear();
     for (const { id } of raft.configuration.members) {
       if (id !== self && network.send(id, { type: "askReport" })) this.#awaited.add(id);

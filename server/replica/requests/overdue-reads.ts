@@ -54,7 +54,7 @@ export class OverdueReads {
   expire(needs: readonly Need[]): Promise<Failure | null> | null {
     const { deadlines } = this.#replica;
     deadlines.update();
-    if (!deadlines.mayHaveOverdue || !deadlines.namesKeys) return null;
+    if (!deadlines.mayHaveOverdue) return null;
     const overdue = this.#overdueIn(namedKeysIn(needs));
     if (overdue.length === 0) return null;
     if (this.#next === null) {

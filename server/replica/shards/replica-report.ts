@@ -27,13 +27,13 @@ const replicaShape = v.object({
   requests: v.optional(v.tuple([count, count, count, count])),
   /** From a leader: the other members, each with the last index that it has. */
   matches: v.optional(v.array(v.tuple([count, count]))),
-  /** The end of its log. An earlier version leaves it out. */
+  /** The end of its log. */
   last: v.optional(lastShape),
   /** The names of `checks` that hold. A later version may add names. */
   conditions: v.optional(v.array(v.string())),
   /** The members whose data differs, as the leader has told this replica. */
   differing: v.optional(v.array(count)),
-  /** From a leader: it accepts all writes although a member lacks space. An earlier version never does. */
+  /** From a leader: it accepts all writes although a member lacks space. */
   writesByMajority: v.optional(v.boolean()),
   /** From a leader: the members whose snapshots have failed repeatedly. */
   failing: v.optional(v.array(count)),
@@ -52,25 +52,25 @@ export type KeptReport = v.InferOutput<typeof keptShape>;
 
 const replicasShape = v.object({
   replicas: v.array(replicaShape),
-  /** The replica of group 0. An earlier version leaves it out. */
+  /** The replica of group 0. */
   ofDefault: v.optional(replicaShape),
-  /** The members to which the node has no connection, that are silent, or whose disks have stalled. An earlier version leaves it out. */
+  /** The members to which the node has no connection, that are silent, or whose disks have stalled. */
   unreachable: v.optional(v.array(count)),
-  /** The members whose wall clocks are ahead of this node. An empty list is left out. Versions up to 1.1.0 lack the field. */
+  /** The members whose wall clocks are ahead of this node. An empty list is left out. */
   clocksAhead: v.optional(v.array(count)),
-  /** The largest lead of a log of the node over the time of day, rounded. 0 is left out. Versions up to 1.2.0 lack the field. */
+  /** The largest lead of a log of the node over the time of day, rounded. 0 is left out. */
   logLeadMinutes: v.optional(count),
-  /** The free space above the watermark. 0 if the disk is low. An earlier version leaves it out. */
+  /** The free space above the watermark. 0 if the disk is low. */
   spareBytes: v.optional(count),
-  /** The size of the data for whose backups the node has room. Versions up to 1.2.0 lack the field. */
+  /** The size of the data for whose backups the node has room. */
   backupRoomBytes: v.optional(count),
-  /** The node obeys an eviction of its leaders. Versions up to 1.0.0 do not, and leave it out. */
+  /** Always true. A node of 1.4.0 rejects an eviction of the leaders of a node without it. */
   obeysEviction: v.optional(v.boolean()),
-  /** Set if the certificate of the HTTP port is near its end. Versions up to 1.1.0 lack the field. */
+  /** Set if the certificate of the HTTP port is near its end. */
   certificateWarning: v.optional(v.string()),
-  /** The ids of the tokens near their end that programs use on the node. Versions up to 1.2.0 lack the field. */
+  /** The ids of the tokens near their end that programs use on the node. */
   endingTokens: v.optional(v.array(v.string())),
-  /** The ids of the expired tokens that programs send to the node. Versions up to 1.2.0 lack the field. */
+  /** The ids of the expired tokens that programs send to the node. */
   expiredTokens: v.optional(v.array(v.string())),
   /** True if the node runs with `--open`. False if a node of 1.4.0 is open on a network without that flag. Otherwise left out. */
   isOpenOnPurpose: v.optional(v.boolean()),
@@ -179,7 +179,7 @@ export const lastEntryOf = ({ lastLogIndex, lastLogTerm }: Replica["info"]): Las
 
 const carrierShape = v.object({ shards: v.optional(replicasShape) });
 
-/** Reads the part `shards` of a node's report. An earlier version leaves it out. */
+/** Reads the part `shards` of a node's report. */
 export const replicasReportIn = (bytes: Uint8Array): ReplicasReport =>
   shaped(carrierShape, decodeJson(bytes))?.shards ?? { replicas: [], problems: [] };
 

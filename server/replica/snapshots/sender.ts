@@ -70,7 +70,7 @@ interface Transfer {
   heardMs: number;
   /** Time of the receiver's last progress, or of the sender's last repetition. */
   movedMs: number;
-  /** After lost chunks, the window is not widened until this time. Version 1.0.0 drops chunks beyond `snapshotWindowBytes`. */
+  /** After lost chunks, the window is not widened until this time. */
   narrowUntilMs: number;
 }
 

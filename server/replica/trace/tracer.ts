@@ -306,7 +306,7 @@ const overloaded: TraceAnswer = {
   retryAfterSeconds: 1,
 };
 
-/** The record of one node. A node of an older version does not answer. */
+/** The record of one node. */
 export interface RecordAnswer {
   /** Null if the node does not remember the entry. */
   readonly record: EntryRecord | null;

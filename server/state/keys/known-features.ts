@@ -3,81 +3,69 @@
 import type { Configuration } from "../../raft/configuration.ts";
 
 /**
+ * The features that version 1.4.0 enables by itself. Every member knows them, and a replica takes no write until they are in
+ * force. So only the replay of older entries (`../earlier/`) and the readers of stored formats ask for one of them.
+ */
+export const baseline = [
+  "batches",
+  "deadlines",
+  "deno-kv",
+  "encrypted-peers",
+  "exact-lease-counts",
+  "indexes",
+  "job-groups",
+  "job-options",
+  "job-steps",
+  "job-turns",
+  "joined-results",
+  "lasting-requests",
+  "node-reports",
+  "ordered-calls",
+  "read-leases",
+  "result-codes",
+  "series",
+  "series-blocks",
+  "step-records",
+  "timed-keys",
+  "tokens",
+  "twin-indexes",
+  "unlimited-expiry",
+] as const;
+
+/**
  * The values of `--features-of`, oldest first. `test/released/held-upgrade.long.test.ts` goes back to the last release.
  * The last value is this version, because the setting is still there when a node comes back from a later version.
  */
-export const heldReleases = ["1.1.0", "1.2.0", "1.3.0", "1.4.0", "2.0.0"] as const;
+export const heldReleases = ["1.4.0", "2.0.0"] as const;
 
 export type HeldRelease = (typeof heldReleases)[number];
 
-/** The first release that knows each feature. A name is never removed, and its meaning never changes. */
+/** The other features, each with the oldest hold that includes it. A name is never removed, and its meaning never changes. */
 const firstReleases = {
-  /** Stored results contain rejections as codes instead of sentences. */
-  "result-codes": "0.2.0",
-  /** Every member checks the tokens of HTTP requests, so the cluster may have some. */
-  tokens: "0.2.0",
-  /** Nodes with a shared secret encrypt their connections. A node that cannot is no longer accepted. */
-  "encrypted-peers": "0.2.0",
-  /** Members tell each other about their load, for `/v1/nodes`. */
-  "node-reports": "0.2.0",
-  /** The log may have commands of the second state machine, the series. */
-  series: "0.2.0",
-  /** The log may have writes to databases of Deno KV. */
-  "deno-kv": "0.2.0",
-  /** Only time deletes an idempotency key. Large results are stored apart, and a key may have a short life. */
-  "lasting-requests": "0.3.0",
-  /** The database has a second copy of each index. Earlier versions cannot open it. */
-  "twin-indexes": "0.3.0",
-  /** The number of keys with a time to live is no longer limited to `deadlinesMax`. */
-  "unlimited-expiry": "0.3.0",
-  /** The log may have batches: independent transactions that share an entry. */
-  batches: "0.3.0",
-  /** Voters promise the leader a read lease, so that it can answer reads with `level=lease` without a message. */
-  "read-leases": "0.3.0",
-  /** New values of series are appended in blocks and merged later, and pages are packed. */
-  "series-blocks": "0.3.0",
-  /** A key that a lease has already does not count again when it is put, so that put succeeds on a full lease. */
-  "exact-lease-counts": "1.0.0",
-  /** The calls of a request can have an entry each. The log may have entries that fail after a result that was too large. */
-  "ordered-calls": "1.0.0",
-  /** Successive entries of a chain store their results in one record. */
-  "joined-results": "1.0.0",
-  /** A transaction may have the operation `nextJobs`, which finishes jobs and takes the next ones. */
-  "job-steps": "1.0.0",
-  /** Jobs have lanes, an index by id, a pause and a rate limit. A transaction may have `putJob` and `finishJob`. */
-  "job-options": "1.1.0",
-  /** A deadline may be a date, a put may keep it, and `touch` may remove it. `expire` may name its keys. */
-  deadlines: "1.2.0",
-  /** The state machine orders new jobs, counts their lost leases, and decides when a job or a schedule has its turn. */
-  "job-turns": "1.2.0",
-  /** Every member stores a timed idempotency key under the same name (`api/access/key-scope.ts`), so clients may send them. */
-  "timed-keys": "1.2.0",
-  /** The log may have commands for indexes of values, and every write keeps these indexes. */
-  indexes: "1.2.0",
-  /** Jobs may have groups, which take turns. A token may name the lane of a group. */
-  "job-groups": "1.4.0",
-  /** Jobs may have records of their steps, be suspended, and report to a parent. A transaction may have `appendStep`. */
-  "step-records": "1.4.0",
+  /** The log may have commands of the catalog, the cluster more than 16 members, and the peer port frames of shards. */
+  keyspaces: "1.4.0",
+  /** A keyspace may have several shards. */
+  shards: "1.4.0",
   /** A child that finishes with the placeholder of a result reports to its parent when the result has come, or is lost. */
   "late-child-results": "2.0.0",
-  /** The log may have commands of the catalog, the cluster more than 16 members, and the peer port frames of shards. */
-  keyspaces: "0.3.0",
-  /** A keyspace may have several shards. An earlier version would take the first one for the whole keyspace. */
-  shards: "0.3.0",
-} as const satisfies Record<string, "0.2.0" | "0.3.0" | "1.0.0" | HeldRelease>;
+} as const satisfies Record<string, HeldRelease>;
 
-export type Feature = keyof typeof firstReleases;
+type LaterFeature = keyof typeof firstReleases;
 
-export const knownFeatures = Object.keys(firstReleases) as readonly Feature[];
+export type Feature = (typeof baseline)[number] | LaterFeature;
+
+const laterFeatures = Object.keys(firstReleases) as readonly LaterFeature[];
+
+export const knownFeatures: readonly Feature[] = [...baseline, ...laterFeatures];
 
 /** The features that a release knows. Null means this version. */
 export function featuresOfRelease(release: HeldRelease | null = null): readonly Feature[] {
   if (release === null) return knownFeatures;
   const later: readonly string[] = heldReleases.slice(heldReleases.indexOf(release) + 1);
-  return knownFeatures.filter((name) => !later.includes(firstReleases[name]));
+  return [...baseline, ...laterFeatures.filter((name) => !later.includes(firstReleases[name]))];
 }
 
-/** Whether the feature waits until a request needs it. Until then, the cluster can go back to an earlier version. */
+/** Whether the feature waits until a request needs it. A leader of 1.4.0 enables it no sooner, so it is not in the baseline. */
 export const isOnRequest = (name: string): boolean => name === "keyspaces" || name === "shards";
 
 /** The features that come into force by themselves. */
@@ -108,10 +96,24 @@ export function featuresIn(configuration: Pick<Configuration, "features"> | null
   return features;
 }
 
+/** The features of the baseline that `names` lacks. */
+export const missingOfBaseline = (names: readonly string[] = []): Feature[] =>
+  baseline.filter((name) => !names.includes(name));
+
+const complete = new WeakSet<Features>();
+
+/** Each turn of a replica asks this, so the result is remembered. */
+export function hasBaseline(configuration: Pick<Configuration, "features"> | null): boolean {
+  const features = featuresIn(configuration);
+  if (!complete.has(features) && baseline.every((name) => features.has(name)))
+    complete.add(features);
+  return complete.has(features);
+}
+
 export const isKnownFeature = (name: string): name is Feature =>
   knownFeatures.some((known) => known === name);
 
-/** Versions without the feature `keyspaces` accept at most this many members. */
+/** The maximum number of members without the feature `keyspaces`. */
 export const membersWithoutKeyspacesMax = 16;
 
 /** The features that must be in force in a cluster with this many members. */

@@ -29,7 +29,7 @@ import {
 import { groupIn, groupKeyOf, laneOfGroup } from "../../../server/state/jobs/job-groups.ts";
 import { jobStateIn, triedState, untriedState } from "../../../server/state/jobs/job-state.ts";
 import { execute } from "../../../server/state/keys/execute.ts";
-import { featuresOfRelease, knownFeatures } from "../../../server/state/keys/known-features.ts";
+import { baseline, knownFeatures } from "../../../server/state/keys/known-features.ts";
 import type { JobOptions } from "../../../server/store/jobs.ts";
 import { firstTokenOf, putJobInTurn } from "../../../server/store/new-jobs.ts";
 
@@ -311,7 +311,9 @@ test("groups take turns within one request, after higher and before lower priori
 });
 
 test("without the feature, a group in a state and a key in a lane change what they did in 1.3.0", () => {
-  const queue = new Queue(featuresOfRelease("1.3.0"));
+  const queue = new Queue(
+    baseline.filter((name) => name !== "job-groups" && name !== "step-records"),
+  );
   const put = (key: string, value: Uint8Array = new Uint8Array()) =>
     queue.run({ op: "put", key, value, contentType: null });
   const state = jobStateBytes({ attempt: 0, errorDetail: "x", group: "g", groupMax: 1 });

@@ -29,7 +29,6 @@
 import type { Index } from "../../../raft/entry.ts";
 import { chainLinkIn } from "../../../state/commands/command-codec.ts";
 import { machineNumbers, type MachineNumber } from "../../../state/commands/command-header.ts";
-import { isActive } from "../../../state/keys/known-features.ts";
 import type { StateMachine } from "../../../state/keys/port.ts";
 import type { EffectState, WriteEffect, WritePurpose } from "../../../state/keys/write-effect.ts";
 import { machines } from "../../../state/machines.ts";
@@ -144,10 +143,7 @@ export class SpaceReserve {
     shortage: Shortage,
     { flight, isAlone }: { readonly flight: InFlight; readonly isAlone: boolean },
   ): boolean {
-    const { purpose, growthBytes, changedKeys, conditionKeys } = effect;
-    // Before the feature, no key can state a short life, and the size of all stored requests is limited.
-    const { configuration } = this.#state.applied;
-    const hasDayKey = effect.hasDayKey && isActive(configuration, "lasting-requests");
+    const { purpose, hasDayKey, growthBytes, changedKeys, conditionKeys } = effect;
     if (purpose === "adds" || (hasDayKey && shortage.isScarce)) return false;
     if (purpose === "overwrites" && shortage.rejectsOverwrites) return false;
     const isChanging = (key: string): boolean => this.#changing.has(key);

@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { MapRequests } from "../../../../lab/state/map-requests.ts";
 import {
   DeadlineClock,
   type DeadlineClockOptions,
@@ -35,6 +36,7 @@ class Scene {
       history: this.history,
       conditions: { timeOfDayMs: () => null },
       machine: {
+        requests: new MapRequests(),
         get nextDeadlineMs() {
           return nextDeadlineMs();
         },

@@ -65,14 +65,6 @@ test("a single node grants the lease to itself", () => {
   assert.ok(leasedScene({ count: 1 }).holds());
 });
 
-test("there is no lease until every member knows the feature", () => {
-  const features = knownFeatures.filter((name) => name !== "read-leases");
-  const { nodes, holds } = scene({ features });
-  assert.not(holds());
-  assert.is(requestsIn(nodes, electionTimeoutMs), 0);
-  assert.not(holds());
-});
-
 test("the grants of a minority renew no lease", () => {
   const { nodes, followers, holds } = leasedScene({ count: 5 });
   nodes.onMessage = (from, _, { type }) =>

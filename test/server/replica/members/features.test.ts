@@ -2,8 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { featuresByMember } from "../../../../server/replica/members/features.ts";
-import { isActive, type Feature } from "../../../../server/state/keys/known-features.ts";
+import { featuresByMember, lackOfBaseline } from "../../../../server/replica/members/features.ts";
 import type { PeerIdentity } from "../../../../server/protocol/peer-identity.ts";
 import { changed, promote, settle } from "../../../../server/replica/members/member-change.ts";
 import {
@@ -14,8 +13,15 @@ import {
   type Configuration,
   type Member,
 } from "../../../../server/raft/configuration.ts";
-import { index, nodeId, type NodeId } from "../../../../server/raft/entry.ts";
+import { index, nodeId, term, type NodeId } from "../../../../server/raft/entry.ts";
 import { NewerEntry } from "../../../../server/state/keys/newer-entry.ts";
+import {
+  baseline,
+  hasBaseline,
+  isActive,
+  isKnownFeature,
+  type Feature,
+} from "../../../../server/state/keys/known-features.ts";
 import { SimulatedNodes } from "../../nodes-scene.ts";
 
 const member = (id: number, role: Member["role"] = "voter"): Member => ({
@@ -93,8 +99,11 @@ function upgrade(nodes: SimulatedNodes, id: NodeId, features: readonly string[])
   nodes.start(id);
 }
 
+/** The features beside the baseline. */
 const inForce = (nodes: SimulatedNodes): (readonly string[] | undefined)[] =>
-  nodes.running.map((id) => nodes.replica(id).configurations.committed.features);
+  nodes.running.map((id) =>
+    nodes.replica(id).configurations.committed.features?.filter((name) => !isKnownFeature(name)),
+  );
 
 const isInForceEverywhere = (nodes: SimulatedNodes, feature: string): boolean =>
   inForce(nodes).every((features) => features?.includes(feature) === true);
@@ -144,21 +153,64 @@ test("each member's features are known, and which of them an upgrade waits for",
   });
 });
 
-test("the state is marked for versions without features before the log needs one", () => {
-  const nodes = clusterKnowing(["a"], ["a"], []);
-  assert.ok(nodes.ids.every((id) => !nodes.host(id).machine.file.needsFeatures));
-  upgrade(nodes, nodeId(3), ["a"]);
+test("the baseline waits for no absent member, and is the first entry", () => {
+  const nodes = new SimulatedNodes({ count: 3, features: ["a"] });
   for (const id of nodes.ids) {
-    const { log, machine } = nodes.host(id);
-    const append = log.append.bind(log);
-    log.append = (entries) => {
-      const text = Buffer.concat(entries.map(({ data }) => data)).toString("latin1");
-      if (text.includes('"features"')) assert.ok(machine.file.needsFeatures);
-      return append(entries);
-    };
+    nodes.crash(id);
+    nodes.host(id).isFormedWithBaseline = false;
   }
-  nodes.time.until(() => isInForceEverywhere(nodes, "a"), 2_000);
-  assert.ok(nodes.ids.every((id) => nodes.host(id).machine.file.needsFeatures));
+  for (const id of [1, 2]) nodes.start(nodeId(id));
+  nodes.awaitLeader();
+  nodes.time.until(
+    () => nodes.running.every((id) => hasBaseline(nodes.replica(id).configurations.committed)),
+    2_000,
+  );
+  assert.equal(inForce(nodes), [[], []]);
+  assert.is(nodes.replica(nodeId(1)).configuration.revision, 1);
+});
+
+test("after a log without the baseline, the writes of leader and follower wait for it, also with a member absent", () => {
+  const nodes = new SimulatedNodes({ count: 3 });
+  for (const id of nodes.ids) {
+    const { files, log } = nodes.host(id);
+    files?.hardState.saveIfRoom({ term: term(1), vote: null });
+    log.append([
+      { index: index(1), term: term(1), kind: "noop", timeMs: 0, data: new Uint8Array() },
+    ]);
+    log.sync();
+    nodes.host(id).isFormedWithBaseline = false;
+    nodes.crash(id);
+  }
+  const present = [nodeId(1), nodeId(2)];
+  for (const id of present) nodes.start(id);
+  nodes.time.until(
+    () => present.some((id) => nodes.replica(id).leadership.leaderId === id),
+    20_000,
+  );
+  assert.not(present.some((id) => hasBaseline(nodes.replica(id).configurations.committed)));
+  const writes = present.map((id) => nodes.put(id, `k${id}`, "v"));
+  nodes.time.run(1_000);
+  assert.equal(
+    writes.map(({ answer }) => answer?.ok),
+    [true, true],
+  );
+  const entries = nodes.host(nodeId(1)).log.entries(index(1), index(5), Infinity);
+  assert.equal(
+    entries.map(({ kind }) => kind),
+    ["noop", "noop", "configuration", "command", "command"],
+  );
+});
+
+test("a peer without the baseline is refused with the step that it needs", () => {
+  const peer = { nodeId: nodeId(2), incarnation: "", clusterId: null, members: [], revision: 0 };
+  const older = baseline.filter((name) => name !== "step-records");
+  assert.is(lackOfBaseline({ ...peer, features: baseline, featuresOf: "1.4.0" }), null);
+  for (const old of [peer, { ...peer, features: older }])
+    assert.match(lackOfBaseline(old)?.detail ?? "", /^node 2 .* upgrade it to 1\.4\.0 first/);
+  assert.match(
+    lackOfBaseline({ ...peer, features: older, featuresOf: "1.3.0" })?.detail ?? "",
+    "restart it on 1.4.0 without the hold first",
+  );
 });
 
 test("a version that does not know a feature in force ends, before it applies anything", () => {

@@ -1,4 +1,4 @@
-/** More than 16 members, which earlier versions do not accept. */
+/** More than 16 members, which need the feature `keyspaces`. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -8,6 +8,7 @@ import { formedConfiguration } from "../../../../server/replica/members/formatio
 import { nextStep } from "../../../../server/replica/members/member-change.ts";
 import type { ClusterAnswer } from "../../../../server/replica/members/membership.ts";
 import { Roster } from "../../../../server/replica/members/roster.ts";
+import { baseline } from "../../../../server/state/keys/known-features.ts";
 import { SimulatedNodes } from "../../nodes-scene.ts";
 
 const address = (id: number) => ({ id: nodeId(id), raft: `raft-${id}:1`, http: `http-${id}:1` });
@@ -49,10 +50,13 @@ test("the 17th member needs all nodes to know keyspaces, and brings the feature 
   });
   restartThird(nodes, ["keyspaces"]);
   assert.not.ok(add(nodes, 16).ok, "a change that fails enables nothing");
-  assert.equal([committed(nodes).members.length, committed(nodes).features], [16, undefined]);
+  assert.equal([committed(nodes).members.length, committed(nodes).features], [16, baseline]);
 
   for (let id = 17; id <= 64; id++) assert.ok(add(nodes, id).ok, `node ${id} is added`);
-  assert.equal([committed(nodes).members.length, committed(nodes).features], [64, ["keyspaces"]]);
+  assert.equal(
+    [committed(nodes).members.length, committed(nodes).features],
+    [64, [...baseline, "keyspaces"].sort()],
+  );
   const over = add(nodes, 65);
   assert.is(over.ok || over.detail, "a cluster has at most 64 members; remove one first");
 });

@@ -20,11 +20,11 @@ const ids = [nodeId(1), nodeId(2), nodeId(3)];
 const body = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 /** Node 1 of three. Node 3 is not connected. */
-function scene(features: readonly string[] = ["node-reports"]) {
+function scene() {
   const time = new TestTime();
   const sent: string[] = [];
   const members = ids.map((id) => ({ id }));
-  const configuration = { members, features };
+  const configuration = { members };
   const log = { commitIndex: index(100) };
   const raft = { configuration, configurations: { newest: { committed: configuration } }, log };
   const network: Pick<Network, "send" | "flush"> = {
@@ -116,12 +116,6 @@ test("a member that does not answer delays the client for a moment only", async 
   const asked = collected();
   time.run(500);
   assert.equal(await asked, []);
-});
-
-test("nothing is sent before every member knows the messages", async () => {
-  const { sent, collected } = scene([]);
-  assert.equal(await collected(), []);
-  assert.equal(sent, []);
 });
 
 test("a member that is asked tells about itself, and too long a report is dropped", async () => {

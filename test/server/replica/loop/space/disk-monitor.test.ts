@@ -40,12 +40,15 @@ function monitorAt(freePart: number, machine = new TestMachine()): DiskMonitor {
   });
 }
 
-function ruleAt(freePart: number, features = ["lasting-requests"]): (command: Command) => boolean {
+function ruleAt(freePart: number): (command: Command) => boolean {
   const members = [
     { id: self, role: "voter", raft: "a:1", http: "a:2", incarnation: "0" },
   ] as const;
   const machine = new TestMachine();
-  machine.applied = { ...machine.applied, configuration: configuration(members, { features }) };
+  machine.applied = {
+    ...machine.applied,
+    configuration: configuration(members, { features: ["lasting-requests"] }),
+  };
   const { own, shortage } = monitorAt(freePart, machine);
   if (own === "ok") return () => false;
   const { appliedIndex } = machine.applied;
@@ -66,10 +69,6 @@ test("below half of the watermark, a delete is rejected if its key would be stor
   const commands = [remove, forMinutes(remove), forDay(remove), { op: "expire" } as const];
   assert.equal(commands.map(ruleAt(0.6)), [false, false, false, false]);
   assert.equal(commands.map(ruleAt(0.4)), [false, false, true, false]);
-});
-
-test("before keys can state a short life, every delete is accepted on a low disk", () => {
-  assert.not.ok(ruleAt(0.1, ["result-codes"])(forDay(remove)));
 });
 
 test("a disk that is low again and again is logged twice, with the space that a checkpoint needs", () => {

@@ -6,7 +6,6 @@ import { defaultLimits, type Limits } from "../../../../../server/limits.ts";
 import type { WriteAnswer } from "../../../../../server/replica/loop/pending-writes.ts";
 import { encodeJson } from "../../../../../server/protocol/peer-json.ts";
 import { index, nodeId, term, type NodeId } from "../../../../../server/raft/entry.ts";
-import { isPulse } from "../../../../../server/replica/condition/pulse.ts";
 import { encodeCommand } from "../../../../../server/state/commands/command-codec.ts";
 import { SimulatedNodes } from "../../../nodes-scene.ts";
 import type { TestMachine } from "../../../test-machine.ts";
@@ -418,19 +417,6 @@ test("a leader whose log is full hands over at once, and the others commit its e
   assert.ok(answered(nodes, nodes.put(leader, "c", "3"))?.ok);
   assertAlive(nodes);
 });
-
-for (const earlier of [0, 1]) {
-  test(`a full leader does not hand over to an earlier version, which is follower ${earlier + 1}`, () => {
-    const { nodes, leader } = started();
-    const first = other(nodes, leader);
-    const old = earlier === 0 ? first : other(nodes, leader, first);
-    nodes.onMessage = (from, _, message) => (from === old && isPulse(message) ? "lost" : 1);
-    nodes.replica(leader).conditions.disconnected(old);
-    fill(nodes, leader, crumbs);
-    nodes.time.run(reportMs + 1_000);
-    assert.is(nodes.leader, other(nodes, leader, old));
-  });
-}
 
 test("full databases stop applying; what is applied can be read, and it goes on by itself", () => {
   const { nodes, leader } = started();
