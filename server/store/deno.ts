@@ -12,7 +12,7 @@ export interface DenoWriteOptions extends Pick<
   WriteOptions,
   "idempotencyKey" | "fingerprint" | "signal"
 > {
-  /** Stores `expireAtMs` as a date, not as a time to live. It is `not_implemented` until the feature `deadlines` is in force. */
+  /** Stores `expireAtMs` as a date, not as a time to live. */
   readonly usesDates?: boolean;
 }
 
@@ -25,7 +25,7 @@ export interface DenoPort {
   ): Promise<Result<{ readonly result: DenoWriteResult }>>;
   /**
    * Executes the writes in their order, each with a log entry of its own. `options` needs an idempotency key and a fingerprint. A
-   * failure concerns all writes. It is `not_implemented` until the feature `ordered-calls` is in force, also for an empty list.
+   * failure concerns all writes.
    */
   writeEach(
     database: string,

@@ -10,26 +10,12 @@ export interface JobReplica extends Pick<Store, "get" | "list"> {
   readonly heldTakes: HeldTakes;
   /** If the time is not `isRecent`, this node may be behind. */
   readonly logTime: { readonly ms: number; readonly isRecent: boolean };
-  /** Whether the feature `job-steps` is in force. */
-  readonly hasJobSteps: boolean;
   /** Whether the feature `late-child-results` is in force. */
   readonly hasLateChildResults: boolean;
-  /** Whether the feature `job-options` is in force. */
-  readonly hasJobOptions: boolean;
-  /** Whether the feature `job-turns` is in force. */
-  readonly hasJobTurns: boolean;
-  /** Whether the feature `job-groups` is in force. */
-  readonly hasJobGroups: boolean;
   /** The time of day on which most members agree. `ownMs` is the wall clock of this node. */
   agreedWallMs(ownMs: number): number;
   /** Whether this node has yet to hear the clocks of the other members. Default: false. */
   readonly awaitsClocks?: boolean;
-  /** Why the cluster does not have the feature `job-options` now. Null if it has. */
-  jobOptionsObstacle(): Promise<Failure | null>;
-  /** Why the cluster does not have the feature `job-turns` now. Null if it has. */
-  jobTurnsObstacle(): Promise<Failure | null>;
-  /** Why the cluster does not have the feature `step-records` now. Null if it has. */
-  stepRecordsObstacle(): Promise<Failure | null>;
 }
 
 export interface JobSurroundings {
@@ -44,16 +30,6 @@ export const clocksOf = ({ replica, wallMs }: Omit<JobSurroundings, "random">): 
   logMs: replica.logTime.ms,
   wallMs: Math.floor(replica.agreedWallMs(wallMs())),
 });
-
-/**
- * After a start, even a leader may not know yet that jobs have options, and would finish a job without keeping its id. Null if
- * `hasJobOptions` is now up to date.
- */
-export async function finishObstacle(replica: JobReplica): Promise<Failure | null> {
-  const obstacle = await replica.jobOptionsObstacle();
-  // With this code, the cluster does not have the feature.
-  return obstacle?.code === "conflict" ? null : obstacle;
-}
 
 /**
  * The clocks, or why the time of the log is unknown. After a start or a pause, this node may be behind the others. Then it

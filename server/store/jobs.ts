@@ -16,14 +16,14 @@ export interface NewJob {
   /** Pauses before the further tries. */
   readonly retryMs: readonly number[];
   readonly keysIfFailed: readonly string[];
-  /** Missing for a plain job. These options need the feature `job-options`. */
+  /** Missing for a plain job. */
   readonly options?: JobOptions;
 }
 
 export interface JobOptions {
   /** Without it, the node makes one. */
   readonly id?: string | undefined;
-  /** Frees the id early. It needs the feature `job-turns`. */
+  /** Frees the id early. */
   readonly idUntil?: IdUntil | undefined;
   readonly priority?: number | undefined;
   /** The wall time at which the job is due, in place of `delayMs`. */
@@ -31,10 +31,9 @@ export interface JobOptions {
   readonly keepIdMs?: number | undefined;
   readonly keepResultMs?: number | undefined;
   readonly schedule?: JobSchedule | undefined;
-  /** Both need the feature `job-groups`. */
   readonly group?: string | undefined;
   readonly groupMax?: number | undefined;
-  /** Only the node sets it. It needs the feature `step-records`. */
+  /** Only the node sets it. */
   readonly parent?: JobParent | undefined;
 }
 

@@ -8,15 +8,13 @@ import {
   logLane,
   partsOfToken,
   retryMsDefault,
-  rowsOfJob,
   wallLane,
   type JobState,
 } from "../state/commands/job-rows.ts";
-import type { PutJobOperation, TransactionOperation } from "../state/commands/transaction.ts";
+import type { PutJobOperation } from "../state/commands/transaction.ts";
 import { laneOfGroup } from "../state/jobs/job-groups.ts";
 import { firstReusedId, stemOfHash } from "../state/jobs/reused-ids.ts";
-import { shownValue, type Failure } from "./failure.ts";
-import type { JobReplica } from "./job-surroundings.ts";
+import { shownValue } from "./failure.ts";
 import type { NewJob } from "./jobs.ts";
 
 /** The detail of an error. `segments` says how many the name needs, such as "2 segments". */
@@ -75,16 +73,6 @@ function firstIdOf({ options }: NewJob, id: string, ids: Pick<JobIds, "next">): 
     : firstReusedId(stemOf(id), ids.next(), options.idUntil);
 }
 
-const hasIdUntil = ({ options }: NewJob): boolean => options?.idUntil !== undefined;
-
-/** Why the cluster cannot add these jobs with their options now. Null if it can. */
-export const additionObstacle = async (
-  replica: JobReplica,
-  jobs: readonly NewJob[],
-): Promise<Failure | null> =>
-  (await replica.jobOptionsObstacle()) ??
-  (jobs.some(hasIdUntil) ? replica.jobTurnsObstacle() : null);
-
 /** The token of a new job. */
 export function firstTokenOf(job: NewJob, nowMs: number, ids: Pick<JobIds, "next">): string {
   const { id, priority = 0, atMs, group } = job.options ?? {};
@@ -111,30 +99,15 @@ export function firstStateOf({ retryMs, keysIfFailed, options }: NewJob): JobSta
   };
 }
 
-/** The two operations that add a job without `options`. Nodes of all versions know them. */
-export function putsOfJob(queue: string, token: string, job: NewJob): TransactionOperation[] {
-  const { value, contentType } = job;
-  return rowsOfJob(queue, token, { state: firstStateOf(job), value, contentType }).map((row) => ({
-    op: "put",
-    ...row,
-  }));
-}
-
 const plainState = jobStateBytes({ attempt: 0, retryMs: retryMsDefault });
 
-/** The operation that adds any job, unless its id is taken. */
-export function putJobOf(queue: string, token: string, job: NewJob): PutJobOperation {
+/** The operation that adds a job after all earlier jobs with its priority and its time, unless its id is taken. */
+export function putJobInTurn(queue: string, token: string, job: NewJob): PutJobOperation {
   const { value, contentType } = job;
   const isPlain = job.retryMs === retryMsDefault && job.keysIfFailed.length === 0 && !job.options;
   const state = isPlain ? plainState : jobStateBytes(firstStateOf(job));
-  return { op: "putJob", queue, token, state, value, contentType };
-}
-
-/** The operation that adds a job after all earlier jobs with its priority and its time. It needs the feature `job-turns`. */
-export function putJobInTurn(queue: string, token: string, job: NewJob): PutJobOperation {
   const placing = { delayMs: job.delayMs, hasNewId: job.options?.id === undefined };
-  const { op, state, value, contentType } = putJobOf(queue, token, job);
-  return { op, queue, token, state, value, contentType, placing };
+  return { op: "putJob", queue, token, state, value, contentType, placing };
 }
 
 /** The id by which programs know a job. */

@@ -84,9 +84,8 @@ export interface Store extends ClusterPort {
   /**
    * Executes small transactions that are independent of each other, in as few log entries as possible. Transactions on one key are
    * executed in their order, each with a revision of its own. At most `batchTransactionsMax`, of which `fitsInBatch` is true.
-   * With `hasOwnRevisions` and the feature `job-turns`, a transaction may add one job instead.
-   * A failure concerns all of them. It is `not_implemented` until the feature `batches` is in force, also for an empty list.
-   * `hasOwnRevisions` needs the feature `ordered-calls`.
+   * With `hasOwnRevisions`, a transaction may add one job instead.
+   * A failure concerns all of them.
    */
   transactEach(
     transactions: readonly TransactionCommand[],

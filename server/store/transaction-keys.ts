@@ -1,14 +1,8 @@
 /** The keys, ranges and leases that a transaction names, on both of its sides. A lock or an election counts as the key of its name. */
 
-import {
-  dueKey,
-  duePrefix,
-  hasTurn,
-  isInGroupLane,
-  valueKeyOfJob,
-} from "../state/commands/job-rows.ts";
+import { dueKey, duePrefix, valueKeyOfJob } from "../state/commands/job-rows.ts";
 import type { KeyRange } from "../state/commands/key-range.ts";
-import type { TransactionCommand, TransactionOperation } from "../state/commands/transaction.ts";
+import type { TransactionCommand } from "../state/commands/transaction.ts";
 
 export interface NamedInTransaction {
   readonly keys: readonly string[];
@@ -39,28 +33,6 @@ export function namedIn({ conditions, then, otherwise }: TransactionCommand): Na
   }
   return { keys, ranges, leases };
 }
-
-const finishesTurn = (each: TransactionOperation): boolean =>
-  each.op === "nextJobs"
-    ? each.finish.some(hasTurn)
-    : each.op === "finishJob" && hasTurn(each.token);
-
-/** Whether the transaction has a token that needs the feature `job-turns`. */
-export const namesJobTurn = ({ then, otherwise }: TransactionCommand): boolean =>
-  then.some(finishesTurn) || otherwise.some(finishesTurn);
-
-const isOfGroupLane = (each: TransactionOperation): boolean =>
-  each.op === "nextJobs"
-    ? each.finish.some(isInGroupLane)
-    : "queue" in each && isInGroupLane(each.token);
-
-/** Whether the transaction has a token that needs the feature `job-groups`. */
-export const namesGroupLane = ({ then, otherwise }: TransactionCommand): boolean =>
-  then.some(isOfGroupLane) || otherwise.some(isOfGroupLane);
-
-/** Whether the transaction needs the feature `step-records`. */
-export const appendsStep = ({ then }: TransactionCommand): boolean =>
-  then.some(({ op }) => op === "appendStep");
 
 /** Undefined if the transaction has neither a key nor a range. */
 export function firstKeyOf(transaction: TransactionCommand): string | undefined {

@@ -1,4 +1,4 @@
-/** Dates and kept deadlines in each form of a call, and their errors while the cluster lacks the feature. */
+/** Dates and kept deadlines in each form of a call. */
 
 import * as library from "@deno/kv";
 import { test } from "uvu";
@@ -8,7 +8,6 @@ import { openKv } from "../../client/adapters/deno-kv.ts";
 import { json, type Client } from "../../client/client.ts";
 import { dateMsOf } from "../../client/values/date.ts";
 import { isDate } from "../../server/state/commands/dates.ts";
-import { TestStore } from "../server/test-store.ts";
 import { kvErrorOf } from "./errors.ts";
 import { fakeClient, problem } from "./fake-server.ts";
 import { allOf, withStore } from "./store.ts";
@@ -115,29 +114,5 @@ test("adapters keep the order of calls, and store dates", () =>
     assert.equal(dated, [true, true]);
     db.close();
   }));
-
-test("without the feature, a write that needs it changes nothing, and the calls beside it succeed", () =>
-  withStore(
-    async (kv, store) => {
-      await kv.put("a", "old", { ttl: "1h" });
-      const calls = [
-        ...Object.values(datedWrites).map((write, at) => write(kv, `k${at}`, new Date(dateMs))),
-        kv.touch("a", null),
-        kv.update("a", () => "new"),
-        kv.put("a", "new", { ttl: "keep" }),
-        secondaryStorage(kv, { expiry: "date" }).set("b", "1", 60),
-      ];
-      const [{ value }, ...errors] = await Promise.all([
-        kv.incr("n"),
-        ...calls.map((call) => kvErrorOf(call)),
-      ]);
-      assert.is(value, 1);
-      for (const { code, outcome } of errors)
-        assert.equal([code, outcome], ["not_implemented", "not_applied"]);
-      assert.equal([[...store.rows.keys()], (await kv.get("a"))?.text()], [["a", "n"], "old"]);
-    },
-    {},
-    new TestStore({ lacks: ["deadlines"] }),
-  ));
 
 test.run();

@@ -1,14 +1,14 @@
 /** Batches of jobs and transactions with jobs, with any fields: each is executed, or rejected without a change. No job loses one of its two rows. */
 
 import * as assert from "uvu/assert";
-import { JobScene, withoutSteps } from "../server/features/jobs/job-scene.ts";
+import { JobScene } from "../server/features/jobs/job-scene.ts";
 import type { Tape } from "./tape.ts";
 
 const odd: readonly unknown[] = [null, "", "\ud800", "1s", "-1", true, {}, [], [null], ["q/a"]];
 const jobFields = ["value", "valueBase64", "contentType", "delay", "retry", "keysIfFailed", "x"];
 
 export async function checkJobBatches(tape: Tape): Promise<void> {
-  const scene = new JobScene(tape.once(3) ? withoutSteps : []);
+  const scene = new JobScene();
   const known = ["00000000000001-a"];
   const anything = (): unknown => (tape.once(4) ? tape.edge() : tape.pick(odd));
   const mostly = (value: unknown): unknown => (tape.once(12) ? anything() : value);
@@ -29,7 +29,6 @@ export async function checkJobBatches(tape: Tape): Promise<void> {
   };
   for (let step = 0; step < 8; step++) {
     const path = tape.pick(["add", "next", "back", "txn"] as const);
-    if (tape.once(8)) scene.store.upgrade();
     const { writes } = scene.store;
     const { status, json } = await scene.ask(
       "POST",

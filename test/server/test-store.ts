@@ -11,6 +11,7 @@
 
 import { incarnationOf, memberNamed } from "../../lab/process/directories.ts";
 import { labOptions } from "../../lab/process/options.ts";
+import type { MapRows } from "../../lab/state/map-rows.ts";
 import { SeededRandom } from "../../lab/world/random.ts";
 import { after } from "../../client/values/time.ts";
 import { systemClock } from "../../node/process/system.ts";
@@ -31,7 +32,7 @@ import type { Command } from "../../server/state/commands/command.ts";
 import { encodeIndexCommand } from "../../server/state/commands/field-index.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { dueSteps } from "../../server/state/indexes/steps.ts";
-import { knownFeatures, type Feature } from "../../server/state/keys/known-features.ts";
+import { knownFeatures } from "../../server/state/keys/known-features.ts";
 import type { MemberChange } from "../../server/store/cluster.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { JobReplica } from "../../server/store/job-surroundings.ts";
@@ -44,8 +45,6 @@ import { TestMachine } from "./test-machine.ts";
 export interface TestStoreOptions {
   /** Has the timers of waits and watches. Default: the clock of the system. */
   readonly timers?: Clock;
-  /** The features that the node does not know until `upgrade`. */
-  readonly lacks?: readonly Feature[];
 }
 
 const self = nodeId(1);
@@ -138,14 +137,14 @@ export class TestStore extends ReplicaStore {
     this.#node.execute(encodeCommand({ op: "put", key, value, contentType }));
   }
 
+  /** Deletes a row without a log entry, even a hidden one. */
+  dropRow(key: string): void {
+    this.#node.machine.readRows((rows) => (rows as MapRows).remove(key));
+  }
+
   /** Sweeps the overdue keys, as a leader does at a tick. */
   expire(): void {
     this.#node.execute(encodeCommand({ op: "expire" }));
-  }
-
-  /** Enables the features that the node has lacked. */
-  upgrade(): void {
-    this.#node.upgrade();
   }
 
   forgetHistory(): void {
@@ -228,18 +227,16 @@ class LoneNode {
   readonly history: HistoryFiles;
   readonly replica: Replica;
   readonly write: Replica["write"];
-  readonly #features: Feature[];
   readonly #due: (() => void)[] = [];
   #tick = (): void => {};
 
-  constructor({ timers = realTimers, lacks = [] }: TestStoreOptions) {
+  constructor({ timers = realTimers }: TestStoreOptions) {
     const wallMs = (): number => this.timeMs + this.wallAheadMs;
     const soon = (run: () => void): void => {
       if (this.#due.push(run) === 1) void Promise.resolve().then(() => this.#settle());
     };
     const holdTick = (_ms: number, tick: () => void) => ((this.#tick = tick), { cancel() {} });
     this.clock = { ...timers, wallMs, soon };
-    this.#features = knownFeatures.filter((name) => !lacks.includes(name));
     const host = new SceneHost({
       id: self,
       incarnation,
@@ -247,7 +244,7 @@ class LoneNode {
       logSizes,
       database: this.machine,
     });
-    host.features = this.#features;
+    host.features = knownFeatures;
     host.form({ clusterId, members: [memberNamed(self, incarnation)] });
     const { disk } = host;
     const common = {
@@ -296,12 +293,6 @@ class LoneNode {
     this.#settle();
     for (let due; (due = this.machine.readRows(dueSteps)).length > 0;)
       for (const op of due) this.execute(encodeIndexCommand({ op }), machineNumbers.indexes);
-  }
-
-  upgrade(): void {
-    this.#features.splice(0, Infinity, ...knownFeatures);
-    this.#tick();
-    this.#settle();
   }
 
   #settle(): void {

@@ -106,8 +106,8 @@ const bugs: readonly PlantedBug[] = [
     name: "occurrences overlap although their schedule forbids it",
     aim: "turn-losses",
     file: "server/features/jobs/schedules.ts",
-    find: "!overlap && node.replica.hasJobTurns",
-    replace: "false",
+    find: "const { name, job, overlap, catchUp, nextMs: dueMs } = schedule;",
+    replace: "const { name, job, catchUp, nextMs: dueMs } = schedule, overlap = true;",
   },
   {
     name: "a worker sends the ending of a job for the time of one call",
@@ -140,9 +140,10 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "a retried job passes the jobs of its group",
     aim: "group-losses",
-    file: "server/features/jobs/job-control.ts",
-    find: "replica.hasJobGroups ? state : withoutGroup(state)",
-    replace: "withoutGroup(state)",
+    file: "server/features/jobs/job-moves.ts",
+    find: "  const { priority = 0, retryMs = retryMsDefault } = state.failure ?? {};\n",
+    replace:
+      "  state = { ...state, group: undefined, groupMax: undefined };\n  const { priority = 0, retryMs = retryMsDefault } = state.failure ?? {};\n",
   },
   {
     name: "a step whose response is lost commits twice",

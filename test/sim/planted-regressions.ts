@@ -156,8 +156,8 @@ export const regressions: readonly Regression[] = [
     file: "server/state/jobs/next-jobs.ts",
     find: "hasJobOptions ? jobStateIn(row.value) : releasedStateIn(row.value)",
     replace: "jobStateIn(row.value)",
-    testFile: "test/server/features/jobs/job-rows.test.ts",
-    testName: "beside members of 1.0.0, a take drops the error of a job, because their replicas do",
+    testFile: "test/server/state/earlier-jobs.test.ts",
+    testName: "before job options, a take drops the error of a job",
   },
   {
     name: "a retry overwrites a job with the same id",

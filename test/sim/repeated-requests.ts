@@ -68,7 +68,7 @@ export class RepeatedRequests {
     const isNew = length === 0 || (length < requestsMax && this.#random.below(5) === 0);
     if (isNew) this.#add(replica.machine.applied.appliedTimeMs, !knowsLives);
     const request = this.#random.pick(isNew ? this.#requests.slice(-1) : this.#requests);
-    const command = encodeCommand(commandForLog(request.transaction, request, knowsLives));
+    const command = encodeCommand(commandForLog(request.transaction, request));
     process.enter(life, () =>
       replica.write(command, (answer) => {
         if (!answer.ok) return;

@@ -126,8 +126,7 @@ export function withTimedKeys(
   { headers }: RequestHead,
   node: HttpOptions,
 ): Answering {
-  const isOffering = headers.has("idempotency-key") && node.hasTimedKeys?.() === true;
-  const clusterId = isOffering ? (node.clusterId?.() ?? null) : null;
+  const clusterId = headers.has("idempotency-key") ? (node.clusterId?.() ?? null) : null;
   return clusterId === null ? answer : withHeaders(answer, { [timedKeysHeader]: clusterId });
 }
 

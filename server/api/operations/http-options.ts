@@ -36,8 +36,6 @@ export interface HttpOptions extends NodeFacts, WebGuardOptions {
   readonly keyspaces?: KeyspaceRouter;
   /** The leader of `default`. Null if this node knows none. */
   leaderId?(): NodeId | null;
-  /** Whether the feature `timed-keys` is in force. */
-  hasTimedKeys?(): boolean;
   /** Why the node cannot answer requests without a delay. Null if it can. */
   notReady(): Failure | null;
   /** Null if the replica is not open. */

@@ -1,7 +1,7 @@
 /**
  * A transaction as `POST /v1/txn` and the command `txn` take it. It may have the operation `addJob`, which no log entry has:
- * the node that gets the request turns it into `putJob`. Until the feature `job-turns` is in force, a job without options becomes
- * two puts, which all versions know. A repeated request makes other keys, but its idempotency key is bound to the body, so it adds no job.
+ * the node that gets the request turns it into `putJob`. A repeated request makes other keys, but its idempotency key is
+ * bound to the body, so it adds no job.
  *
  * The operation `putStep` becomes `appendStep` in the same way (`step-fields.ts`).
  */
@@ -24,13 +24,7 @@ import {
   type TransactionWith,
 } from "../../store/format/transaction-json.ts";
 import type { NewJob } from "../../store/jobs.ts";
-import {
-  firstTokenOf,
-  putJobInTurn,
-  putJobOf,
-  putsOfJob,
-  type JobIds,
-} from "../../store/new-jobs.ts";
+import { firstTokenOf, putJobInTurn, type JobIds } from "../../store/new-jobs.ts";
 import { objectValues } from "./input.ts";
 import { newJobFields, newJobOf } from "./job-fields.ts";
 import { appendStepOf, stepFields, stepProblem, type RequestedStep } from "./step-fields.ts";
@@ -133,12 +127,6 @@ export const concernsNoJob = (
 ): transaction is TransactionCommand =>
   !transaction.then.some(isOfJob) && !transaction.otherwise.some(isOfJob);
 
-/** Whether the operation needs the feature `job-options`. */
-export const needsJobOptions = (each: RequestedOperation): boolean =>
-  each.op === "finishJob" ||
-  each.op === "putStep" ||
-  (each.op === "addJob" && each.options !== undefined);
-
 interface JobContext {
   /** The log time and the time of day, as this node knows them. */
   readonly nowMs: number;
@@ -146,13 +134,12 @@ interface JobContext {
   readonly ids: Pick<JobIds, "next">;
   /** Makes the secret that children share with their parent. */
   readonly newLink: () => string;
-  readonly hasJobTurns: boolean;
 }
 
 /** The transaction for the log. */
 export function withPutsOfJobs(
   transaction: RequestedTransaction,
-  { nowMs, wallMs, ids, newLink, hasJobTurns }: JobContext,
+  { nowMs, wallMs, ids, newLink }: JobContext,
 ): TransactionCommand {
   const step = transaction.then.find(isStep);
   const children = step?.step.kind === "children" ? transaction.then.filter(isAddition) : [];
@@ -165,20 +152,10 @@ export function withPutsOfJobs(
     return { ...job, options: { ...job.options, parent } };
   };
   const side = (operations: readonly RequestedOperation[]): TransactionOperation[] =>
-    operations.flatMap((each) => {
+    operations.map((each) => {
       if (each.op === "putStep") return appendStepOf(each, { storedMs: wallMs, ...ofChildren });
       if (each.op !== "addJob") return each;
-      const put = hasJobTurns ? putJobInTurn : needsJobOptions(each) ? putJobOf : putsOfJob;
-      return put(each.queue, firstTokenOf(each, nowMs, ids), withParent(each));
+      return putJobInTurn(each.queue, firstTokenOf(each, nowMs, ids), withParent(each));
     });
   return { ...transaction, then: side(transaction.then), otherwise: side(transaction.otherwise) };
 }
-
-/** For each operation of a side in the log, its position in the request. */
-export const requestedPositions = (
-  side: readonly RequestedOperation[],
-  hasJobTurns: boolean,
-): number[] =>
-  side.flatMap((each, at) =>
-    each.op === "addJob" && !hasJobTurns && !needsJobOptions(each) ? [at, at] : at,
-  );

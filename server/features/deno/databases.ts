@@ -54,12 +54,6 @@ type Ranges = { readonly ranges: readonly (readonly Row[])[] };
 
 /** What a node does for the databases. */
 export interface DenoBase {
-  /** Why the cluster cannot write to databases yet. Null if it can. */
-  denoObstacle(): Failure | null;
-  /** Why the cluster cannot execute a chain of writes yet. Null if it can. */
-  chainObstacle(): Promise<Failure | null>;
-  /** Why the cluster cannot store dates yet. Null if it can. */
-  deadlinesObstacle(): Promise<Failure | null>;
   /** The result is that of the command. */
   writeDeno(
     command: DenoWriteCommand,
@@ -73,7 +67,7 @@ export interface DenoBase {
   watchKeys(keys: readonly string[], signal: AbortSignal): Promise<WatchAnswer>;
 }
 
-/** An election takes a second or two. After a start, a node also waits until all members know the feature. */
+/** An election takes a second or two. */
 const holdMs = 15_000;
 const retryMs = 100;
 
@@ -110,9 +104,7 @@ export class DenoDatabases implements DenoPort {
     const command = commandOf(database, write, { wallMs: this.#clock.wallMs(), usesDates });
     if ("ok" in command) return command;
     return this.#held(async () => {
-      const obstacle =
-        this.#base.denoObstacle() ?? (usesDates ? await this.#base.deadlinesObstacle() : null);
-      const written = obstacle ?? (await this.#base.writeDeno(command, options));
+      const written = await this.#base.writeDeno(command, options);
       return written.ok ? { ok: true, result: written.result as DenoWriteResult } : written;
     }, options.signal);
   }
@@ -130,10 +122,6 @@ export class DenoDatabases implements DenoPort {
       if ("ok" in command) return notApplied(command);
       commands.push(command);
     }
-    const obstacle =
-      (await this.#base.chainObstacle()) ??
-      (usesDates ? await this.#base.deadlinesObstacle() : null);
-    if (obstacle !== null) return obstacle;
     const written = await writeLinked(commands, options, (command, { link, once }) =>
       this.#base.writeDeno({ ...command, link }, once),
     );
@@ -226,9 +214,8 @@ export class DenoDatabases implements DenoPort {
 }
 
 /** Whether the request was not executed, and a retry on this node may soon succeed. */
-const isPassing = ({ code, outcome, retryAfterSeconds }: Failure): boolean =>
-  outcome !== "unknown" &&
-  (code === "no_leader" || (code === "conflict" && retryAfterSeconds !== undefined));
+const isPassing = ({ code, outcome }: Failure): boolean =>
+  outcome !== "unknown" && code === "no_leader";
 
 // ------------------------------------------------------------------ reads
 

@@ -200,8 +200,6 @@ async function answerWrite(
     if (answer.code === "no_space") {
       return message(writeOutput({ status: writeDisabled, detail: answer.detail }));
     }
-    // The clients would repeat a status of 501 for ever.
-    if (answer.code === "not_implemented") return text(400, answer.detail, answer.outcome);
     return denoFailure(answer, !isRepeatable(asked));
   }
   const { rejected } = answer.result;

@@ -59,7 +59,7 @@ export const createIndex = operation({
   query: definitionFields,
   shardBy: byPrefix,
   answer: writtenKind("The index exists.", createdSchema),
-  errors: { 409: "There are too many indexes, or a member runs an older version." },
+  errors: { 409: "There are too many indexes." },
   async run({ store }, definition, call) {
     const found = await store.indexes.status(definition);
     if (found.ok) return { ...found, created: false };
@@ -88,7 +88,6 @@ export const deleteIndex = operation({
   query: definitionFields,
   shardBy: byPrefix,
   answer: writtenKind("1 if the index existed, otherwise 0.", v.object({ deleted: natural })),
-  errors: { 409: "A member runs an older version." },
   run: ({ store }, definition, call) => store.indexes.drop(definition, call.once),
   async overShards(shards, _, call) {
     const done = await writeOnEachShard(shards, call, hasDeleted);

@@ -51,8 +51,6 @@ export interface ReplicaIndexesOptions extends Pick<Store, "list" | "count"> {
     options: OnceOptions,
   ) => Promise<Result<{ readonly result: CommandResult }>>;
   readonly read: (query: Query, options: ReadOptions) => Promise<QueryAnswer>;
-  /** Why the cluster cannot have indexes yet. Null if it can. */
-  readonly obstacle: () => Promise<Failure | null>;
   /** The lack of space that pauses builds. */
   readonly shortage: () => IndexStatus["paused"];
 }
@@ -206,8 +204,6 @@ export class ReplicaIndexes implements IndexPort {
     { prefix, fields, flat }: FieldIndexDefinition,
     options: OnceOptions,
   ) {
-    const obstacle = await this.#options.obstacle();
-    if (obstacle !== null) return obstacle;
     const written = await this.#options.write({ op, prefix, fields, flat }, options);
     if (!written.ok) return written;
     assert(written.result.op === "transaction", "the result is that of a transaction");

@@ -10,7 +10,7 @@ import { newJobFields, newJobOf } from "../../api/operations/job-fields.ts";
 import type { CheckedCall, HttpOperation } from "../../api/operations/operation.ts";
 import { defaultLimits } from "../../limits.ts";
 import { partsOfToken } from "../../state/commands/job-rows.ts";
-import { badRequest, type Failure, type Result } from "../../store/failure.ts";
+import { badRequest, type Result } from "../../store/failure.ts";
 import {
   countField,
   documented,
@@ -28,27 +28,8 @@ import { jobsOf } from "./job-queues.ts";
 
 const { jobBatchMax, jobBatchBytesMax } = defaultLimits;
 
-/** Without the feature `job-turns`, a job may take two operations of one transaction. */
-const listedJobsMax = 60;
 /** A frozen worker may get a job until its request ends, and the job then waits for its lease. */
 const heldMsMax = 250;
-
-const jobsMaxAt = ({ node }: CheckedCall): number =>
-  node.jobs.replica.hasJobTurns ? jobBatchMax : listedJobsMax;
-
-/** `subject` names the fields, such as "`jobs` has". */
-async function aboveLimit(
-  count: number,
-  call: CheckedCall,
-  [field, subject]: readonly [string, string],
-): Promise<Failure | null> {
-  // After a start, the node may not know the feature yet.
-  const obstacle = await call.node.jobs.replica.jobTurnsObstacle();
-  if (obstacle !== null && obstacle.code !== "conflict") return obstacle;
-  const max = obstacle === null ? jobBatchMax : listedJobsMax;
-  const detail = `${subject} ${count} jobs; use at most ${max}`;
-  return count > max ? { ok: false, code: "too_large", detail, field } : null;
-}
 
 const tooMany = { 413: `There are more than ${jobBatchMax} jobs.` };
 
@@ -94,10 +75,6 @@ const addJobs = operation({
   async run(_, { queue, jobs: given, revisions }, call) {
     if (given.length === 0 && revisions !== "own")
       return badRequest("`jobs` is empty; give at least one job", "jobs");
-    const tooLarge =
-      given.length > jobsMaxAt(call) &&
-      (await aboveLimit(given.length, call, ["jobs", "`jobs` has"]));
-    if (tooLarge) return tooLarge;
     const jobs: NewJob[] = [];
     for (const [at, json] of given.entries()) {
       const read = objectValues(newJobFields, json, `jobs[${at}]`);
@@ -160,21 +137,18 @@ const perToken = (done: string) =>
     `For each token: whether its job was ${done}. False if the job has another token now, or had ended before.`,
   );
 
-/**
- * These are headers, because a header is no part of the fingerprint, and older nodes ignore it. So a retry gets the stored
- * result on any node, even after a rollback.
- */
+/** These are headers, because a header is no part of the fingerprint. So a retry with other values gets the stored result. */
 const exchangeHeaders = {
   "KV-Take": documented(
     countField(1, jobBatchMax),
-    "In place of `take`, as far as the limit allows. Nodes before 1.4.0 use `take`.",
+    "In place of `take`, as far as the limit allows.",
   ),
   "KV-Wait": documented(
     timeField((text) => {
       const ms = parseDuration(text);
       return ms !== null && ms <= heldMsMax ? ms : null;
     }, `a time with its unit, above 0 and at most ${heldMsMax}ms`),
-    `Maximum time to wait for a job, at most ${heldMsMax}ms. Not with \`finish\`. Nodes before 1.4.0 do not wait.`,
+    `Maximum time to wait for a job, at most ${heldMsMax}ms. Not with \`finish\`.`,
   ),
 };
 
@@ -229,11 +203,10 @@ const exchangeJobs = operation({
   async run(_, { queue, finish = [], take, ttl }, call) {
     const count = finish.length + take;
     if (count === 0) return badRequest("there is nothing to do; give `finish` or `take`", "take");
-    const tooLarge =
-      count > jobsMaxAt(call) &&
-      (await aboveLimit(count, call, ["take", "`finish` and `take` together are"]));
-    if (tooLarge) return tooLarge;
-    const max = jobsMaxAt(call);
+    if (count > jobBatchMax) {
+      const detail = `\`finish\` and \`take\` together are ${count} jobs; use at most ${jobBatchMax}`;
+      return { ok: false, code: "too_large", detail, field: "take" };
+    }
     const [wanted, wait] = [headerValue(call, "KV-Take"), headerValue(call, "KV-Wait")];
     if (!wanted.ok) return wanted;
     if (!wait.ok) return wait;
@@ -241,15 +214,15 @@ const exchangeJobs = operation({
       return badRequest("a request with `finish` cannot wait; remove `kv-wait`", "kv-wait");
     const asked = {
       ...{ queue, finish, leaseMs: ttl, gone: call.requester.disconnectSignal() },
-      count: Math.min(wanted.value ?? take, max - finish.length),
+      count: Math.min(wanted.value ?? take, jobBatchMax - finish.length),
     };
     const queues = jobsOf(call);
-    const done = await (wait.value !== null && call.node.jobs.replica.hasJobSteps
+    const done = await (wait.value !== null
       ? queues.takeHeld(asked, wait.value, call.once)
       : queues.exchange.run(asked, call.once));
     if (!done.ok) return done;
     const answer = exchanged.make({ ...done, jobs: done.jobs.map(takenJobJson) });
-    return { ...answer, headers: { ...answer.headers, [jobsMaxHeader]: String(max) } };
+    return { ...answer, headers: { ...answer.headers, [jobsMaxHeader]: String(jobBatchMax) } };
   },
 });
 

@@ -26,8 +26,6 @@ export async function setConcurrency(
   max: number | null,
   once: JobWrite,
 ): Promise<Result<{ readonly revision: number }>> {
-  const obstacle = await access.node.replica.jobTurnsObstacle();
-  if (obstacle !== null) return obstacle;
   const key = concurrencyKey(access.queue);
   if (max === null) return access.store.transact(transactionOf([], remove(key)), once);
   const value = encoder.encode(JSON.stringify({ max }));
@@ -75,7 +73,7 @@ export async function fullUntilMs(
   queue: string,
   max: number | null,
 ): Promise<number | Failure> {
-  if (max === null || !replica.hasJobTurns) return 0;
+  if (max === null) return 0;
   const leases = { prefix: leasesPrefix(queue), ...runningLeases(queue, replica.logTime.ms) };
   let firstKey: string | undefined;
   for (let after: string | null = null, left = max; ;) {

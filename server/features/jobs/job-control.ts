@@ -8,9 +8,8 @@ import {
   tokenOfDueKey,
   valueKeyOfJob,
   type JobClocks,
-  type JobState,
 } from "../../state/commands/job-rows.ts";
-import { valueBytesMax, type Row } from "../../state/commands/row.ts";
+import { valueBytesMax } from "../../state/commands/row.ts";
 import {
   operationsMax,
   type TransactionCommand,
@@ -18,20 +17,13 @@ import {
   type TransactionOperationResult,
 } from "../../state/commands/transaction.ts";
 import { limitKey, pausedKey, usedKey, type RateLimit } from "../../state/jobs/job-gate.ts";
-import { jobStateIn, withoutGroup } from "../../state/jobs/job-state.ts";
+import { jobStateIn } from "../../state/jobs/job-state.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { recentClocks } from "../../store/job-surroundings.ts";
 import type { JobWrite } from "../../store/jobs.ts";
 import { infoOf, stateInQueue, type JobInfo } from "./job-info.ts";
 import type { StoredJob } from "./job-lookup.ts";
-import {
-  cancellationOf,
-  finishOf,
-  forgettingOf,
-  remove,
-  retryOf,
-  withdrawalOf,
-} from "./job-moves.ts";
+import { cancellationOf, forgettingOf, remove, retryOf, withdrawalOf } from "./job-moves.ts";
 import { findFailedJob, findJobsToCancel } from "./named-jobs.ts";
 import type { QueueAccess } from "./queue-access.ts";
 import { local } from "./queue-lanes.ts";
@@ -54,7 +46,7 @@ function runAll(
   parts: readonly TransactionCommand[],
   once: JobWrite,
 ): Written<{ readonly results: readonly TransactionOperationResult[] }> {
-  const nothing = finishOf(queue, "");
+  const nothing = withdrawalOf(queue, "");
   return store.transact(together(parts.length > 0 ? parts : [nothing]), once);
 }
 
@@ -87,8 +79,7 @@ export async function cancelJob(
   asked: Cancelling,
   once: JobWrite,
 ): Written<{ readonly cancelled: boolean; readonly jobs?: CancelledJob[] }> {
-  const obstacle = asked.running === true ? await access.node.replica.jobTurnsObstacle() : null;
-  const jobs = obstacle ?? (await findJobsToCancel(access, asked.id));
+  const jobs = await findJobsToCancel(access, asked.id);
   if ("ok" in jobs) return notApplied(jobs);
   const clocks = await recentClocks(access.store, access.node);
   if ("ok" in clocks) return clocks;
@@ -158,12 +149,6 @@ export async function retryJobs(
 
 type Retries = { readonly parts: TransactionCommand[]; readonly beforeMs: number } | Failure;
 
-/** A program may have written a group into a state before the cluster knew groups. */
-function stateToRetry({ replica }: QueueAccess["node"], { value }: Row): JobState {
-  const state = jobStateIn(value);
-  return replica.hasJobGroups ? state : withoutGroup(state);
-}
-
 async function retryById(access: QueueAccess, id: string, clocks: JobClocks): Promise<Retries> {
   const found = await findFailedJob(access, id);
   if (!found.ok) return found;
@@ -171,7 +156,7 @@ async function retryById(access: QueueAccess, id: string, clocks: JobClocks): Pr
   if (job?.place !== "failed") return { parts: [], beforeMs: clocks.logMs };
   const moved = {
     token: job.token,
-    state: stateToRetry(access.node, job.state),
+    state: jobStateIn(job.state.value),
     found: job.value,
     clocks,
   };
@@ -204,8 +189,8 @@ async function oldestRetries(
       if (value.row === null || twin.row !== null) continue;
       bytes += value.row.value.byteLength + row.value.byteLength;
       if (parts.length > 0 && bytes > valueBytesMax) return { parts, beforeMs };
-      const job = { token, state: stateToRetry(node, row), found: value.row, clocks };
-      parts.push(retryOf(queue, job, node.replica.hasJobTurns ? parts.length : 0));
+      const job = { token, state: jobStateIn(row.value), found: value.row, clocks };
+      parts.push(retryOf(queue, job, parts.length));
       if (parts.length === retriesMax) return { parts, beforeMs };
     }
     ({ last: after, more } = listed);
@@ -217,16 +202,11 @@ async function oldestRetries(
 
 const encoder = new TextEncoder();
 
-async function changeGate(
-  { store, node }: QueueAccess,
+const changeGate = (
+  { store }: QueueAccess,
   then: readonly TransactionOperation[],
   once: JobWrite,
-): Written {
-  const obstacle = await node.replica.jobOptionsObstacle();
-  return (
-    obstacle ?? store.transact({ op: "transaction", conditions: [], then, otherwise: [] }, once)
-  );
-}
+): Written => store.transact({ op: "transaction", conditions: [], then, otherwise: [] }, once);
 
 export function setPause(access: QueueAccess, isPaused: boolean, once: JobWrite): Written {
   const key = pausedKey(access.queue);

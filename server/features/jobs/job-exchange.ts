@@ -7,10 +7,8 @@
  *   3. The node ends the due jobs that have no try left, and adds the occurrences of due schedules. A request for a single
  *      job that has got none then begins again, in another round.
  *
- * Until the feature `job-steps` is in force, step 1 is a transaction with conditions (`listed-claims.ts`). If a condition
- * fails, another *round* follows, without the jobs to finish that are lost. Each round has an idempotency key that follows
- * from the key of the request. So a repeated request gets the stored results round by round. The feature may come into
- * force between two tries of a request, so a node accepts both forms of a result, whichever form it has sent.
+ * Each round has an idempotency key that follows from the key of the request. So a repeated request gets the stored results
+ * round by round.
  */
 
 import { scopedTo } from "../../api/access/key-scope.ts";
@@ -24,18 +22,29 @@ import type { Row } from "../../state/commands/row.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
 import { jobStateIn, scheduleIn } from "../../state/jobs/job-state.ts";
 import type { Failure, Result } from "../../store/failure.ts";
-import { clocksOf, finishObstacle } from "../../store/job-surroundings.ts";
-import type { JobWrite, TakenJob } from "../../store/jobs.ts";
+import { clocksOf, type JobSurroundings } from "../../store/job-surroundings.ts";
+import type { JobWrite, TakenJob, Taking } from "../../store/jobs.ts";
 import { idOfJob } from "../../store/new-jobs.ts";
+import type { Store, TransactionAnswer } from "../../store/store.ts";
 import { reasonIn } from "./job-info.ts";
-import {
-  ListedClaims,
-  type AskedJobs,
-  type JobExchangePort,
-  type JobRound,
-} from "./listed-claims.ts";
 import { findJob } from "./job-lookup.ts";
 import { local } from "./queue-lanes.ts";
+
+/** The parts of `JobQueues` that finishing and taking jobs needs. */
+interface JobExchangePort {
+  readonly store: Store;
+  readonly node: JobSurroundings;
+  /** Ends a job that has no try left, or adds the occurrence of a schedule. */
+  readonly settle: (queue: string, token: string, state: JobState) => Promise<Result<object>>;
+}
+
+export interface AskedJobs extends Pick<Taking, "leaseMs" | "gone"> {
+  readonly queue: string;
+  /** Different tokens. */
+  readonly finish: readonly string[];
+  /** Maximum number of jobs to take. */
+  readonly count: number;
+}
 
 /** `finished` has an element for each token to finish: false if the job is lost. `failed` has ids, and is missing if it is empty. */
 export type Exchanged = Result<{
@@ -44,96 +53,52 @@ export type Exchanged = Result<{
   readonly failed?: string[];
 }>;
 
-/** After this number of rounds a request takes no jobs, so that other takers cannot keep it from finishing its own. */
-const takingRoundsMax = 3;
-
 export class JobExchange {
   readonly #port: JobExchangePort;
-  readonly #listed: ListedClaims;
 
   constructor(port: JobExchangePort) {
     this.#port = port;
-    this.#listed = new ListedClaims(port);
   }
 
   async run(asked: AskedJobs, once: JobWrite): Promise<Exchanged> {
-    let { finish } = asked;
-    // Older members cannot read an entry with the token of another lane.
-    const hasLanes = finish.some((token) => partsOfToken(token)?.lane !== "");
-    const { replica } = this.#port.node;
-    let obstacle = hasLanes ? await replica.jobOptionsObstacle() : null;
-    if (finish.length > 0 && !replica.hasJobSteps) obstacle ??= await finishObstacle(replica);
-    if (obstacle !== null) return obstacle;
-    let wasSlower = false;
-    const isSingle = asked.count === 1 && finish.length === 0;
+    const isSingle = asked.count === 1 && asked.finish.length === 0;
     /** The tokens that the last round had to settle, as text. */
     let settled = "";
     for (let number = 0; ; number++) {
-      const left = {
-        ...asked,
-        finish,
-        count: number < takingRoundsMax || settled !== "" ? asked.count : 0,
-      };
       const key = number === 0 ? once : scopedTo(`round ${number}`, once);
-      const round: JobRound = replica.hasJobSteps
-        ? await this.#step(left, key)
-        : await this.#listed.listAndClaim(left, wasSlower, key);
-      const { answer } = round;
-      if (!answer.ok || answer.succeeded) {
-        const done = await this.#outcomeOf(left, round);
-        const usedUp = isSingle ? obstaclesIn(round) : "";
-        if (done.ok && usedUp !== "" && usedUp !== settled) {
-          settled = usedUp;
-          continue;
-        }
-        if (!done.ok || finish === asked.finish) return done;
-        const ended = new Set(finish.filter((_, at) => done.finished[at]));
-        return { ...done, finished: asked.finish.map((token) => ended.has(token)) };
-      }
-      const isHeld = answer.results.map((each) => each.op === "revision" && each.revision !== null);
-      // A job to finish that is lost is no sign of another taker, so the next round still takes the oldest jobs.
-      wasSlower = isHeld.every(Boolean);
-      finish = finish.filter((_, at) => isHeld[at]);
+      const answer = await this.#step(asked, key);
+      const done = await this.#outcomeOf(asked, answer);
+      const usedUp = isSingle ? obstaclesIn(answer) : "";
+      if (!done.ok || usedUp === "" || usedUp === settled) return done;
+      settled = usedUp;
     }
   }
 
-  /** Takes at most one job. The caller has seen that the job of `row` is due at `nowMs`, and has reserved it. */
-  async takeOne(
-    taking: Pick<AskedJobs, "queue" | "leaseMs" | "gone">,
-    { row, nowMs }: { readonly row: Row; readonly nowMs: number },
-  ): Promise<Exchanged> {
-    const asked = { ...taking, finish: [], count: 1 };
-    const round = this.#port.node.replica.hasJobSteps
-      ? await this.#step(asked, {})
-      : await this.#listed.claim(asked, { rows: [row], nowMs }, {});
-    return this.#outcomeOf(asked, round);
-  }
-
-  async #step(
+  #step(
     { queue, finish, count, leaseMs, gone }: AskedJobs,
     once: JobWrite,
-  ): Promise<JobRound> {
+  ): Promise<TransactionAnswer> {
     const take = gone.aborted ? 0 : count;
     const { store, node } = this.#port;
     // The step may wait here for a leader, so it must not carry a time that only this node has.
     const wallMs = node.replica.awaitsClocks === true ? 0 : clocksOf(node).wallMs;
-    const wall = node.replica.hasJobOptions && { wallMs };
-    const step = transactionOf([], { op: "nextJobs", queue, finish, take, leaseMs, ...wall });
-    return { answer: await store.transact(step, once), chosen: [] };
+    const step = transactionOf([], { op: "nextJobs", queue, finish, take, leaseMs, wallMs });
+    return store.transact(step, once);
   }
 
-  async #outcomeOf({ queue, finish }: AskedJobs, { answer, chosen }: JobRound): Promise<Exchanged> {
+  async #outcomeOf({ queue, finish }: AskedJobs, answer: TransactionAnswer): Promise<Exchanged> {
     if (!answer.ok) return answer;
-    const [first] = answer.results;
-    const step = first?.op === "nextJobs" ? first : null;
-    const tokens = step?.taken ?? (await this.#listed.tokensOf(queue, answer, chosen));
-    if ("ok" in tokens) return { ...tokens, outcome: "unknown" };
-    const jobs = await this.#jobsWith(queue, tokens, step?.suspects);
+    const [step] = answer.results;
+    // A stored result from before the feature `job-steps` does not name its jobs. They return when their leases end.
+    if (step?.op !== "nextJobs")
+      return { ok: true, finished: finish.map(() => answer.succeeded), jobs: [] };
+    const { taken: tokens, usedUp } = step;
+    const jobs = await this.#jobsWith(queue, tokens, step.suspects);
     if ("ok" in jobs) return { ...jobs, outcome: "unknown" };
     const failed = jobs.length < tokens.length ? await this.#failedAmong(queue, tokens) : [];
     if ("ok" in failed) return { ...failed, outcome: "unknown" };
-    const finished = finish.map((_, at) => step?.finished[at] ?? answer.succeeded);
-    const failure = step?.usedUp.length ? await this.#settleAll(queue, step.usedUp) : null;
+    const finished = finish.map((_, at) => step.finished[at] === true);
+    const failure = usedUp.length > 0 ? await this.#settleAll(queue, usedUp) : null;
     // The client must learn what was done. A later request meets the jobs without a try again.
     const hasMoved = jobs.length + failed.length > 0 || finished.includes(true);
     return failure === null || hasMoved
@@ -192,7 +157,7 @@ export class JobExchange {
 }
 
 /** The tokens that a step has met instead of a job to take, as text. They are stored, so a retry goes through the same rounds. */
-function obstaclesIn({ answer }: JobRound): string {
+function obstaclesIn(answer: TransactionAnswer): string {
   const step = answer.ok ? answer.results[0] : undefined;
   return step?.op === "nextJobs" && step.taken.length === 0 ? step.usedUp.join() : "";
 }

@@ -1,6 +1,6 @@
 /**
  * The transactions on a job. Each requires that the job still has the token that the caller knows, so that of two callers
- * only one moves it. The transaction of a batch requires that of all its jobs.
+ * only one moves it.
  */
 
 import {
@@ -33,8 +33,6 @@ import {
 } from "../../state/commands/transaction.ts";
 import { laneOfGroup } from "../../state/jobs/job-groups.ts";
 import { keptMsOf } from "../../state/jobs/job-state.ts";
-import type { NewJob } from "../../store/jobs.ts";
-import { putsOfJob } from "../../store/new-jobs.ts";
 
 type Put = Extract<TransactionOperation, { readonly op: "put" }>;
 
@@ -64,7 +62,7 @@ const asHolder = (
   otherwise: [],
 });
 
-export interface JobMove {
+interface JobMove {
   readonly from: string;
   readonly to: string;
   readonly state: JobState;
@@ -74,20 +72,17 @@ export interface JobMove {
 export const moveOf = (queue: string, { from, to, state }: JobMove): TransactionCommand =>
   asHolder(queue, from, [stateRow(queue, to, state), { op: "get", key: dueKey(queue, to) }]);
 
-/** With the feature `job-options`. The job may be remembered after its end. */
-export const lastingFinishOf = (queue: string, token: string): TransactionCommand =>
-  transactionOf([hasToken(queue, token)], { op: "finishJob", queue, token, result: null });
-
+/** The job may be remembered after its end. */
 export const finishOf = (queue: string, token: string): TransactionCommand =>
-  asHolder(queue, token, [remove(valueKeyOfJob(queue, token))]);
+  transactionOf([hasToken(queue, token)], { op: "finishJob", queue, token, result: null });
 
 /** Deletes a job unless it has moved. A release from the lane of its group does not count, and the result tells whether the job was deleted. */
 export const withdrawalOf = (queue: string, token: string): TransactionCommand =>
   isInGroupLane(token)
     ? transactionOf([], { op: "cancelJob", queue, token })
-    : finishOf(queue, token);
+    : asHolder(queue, token, [remove(valueKeyOfJob(queue, token))]);
 
-/** Deletes a job whatever its worker does meanwhile, unless the worker finishes it. It needs the feature `job-turns`. */
+/** Deletes a job whatever its worker does meanwhile, unless the worker finishes it. */
 export function cancellationOf(queue: string, known: string): TransactionCommand {
   const token = isInGroupLane(known) ? tokenAt(known, 0) : known;
   const queues = [queue, failedQueue(queue)];
@@ -101,50 +96,6 @@ export function forgettingOf(rows: { state: Row; result: Row | null }): Transact
   const conditions = [{ kind: "revision", key, revision, not: false } as const];
   const then = rows.result === null ? [remove(key)] : [remove(key), remove(rows.result.key)];
   return { op: "transaction", conditions, then, otherwise: [] };
-}
-
-/** Deletes a job if a program has deleted its value. */
-export function removalOf(queue: string, token: string): TransactionCommand {
-  const removal = asHolder(queue, token, []);
-  const lacksValue = { kind: "exists", key: valueKeyOfJob(queue, token), not: true } as const;
-  return { ...removal, conditions: [...removal.conditions, lacksValue] };
-}
-
-/** Reads the row of the first of the tokens. If a request is repeated, its result tells the tokens of the first try. */
-const firstRow = (queue: string, [token]: readonly string[]): TransactionOperation[] =>
-  token === undefined ? [] : [{ op: "get", key: dueKey(queue, token) }];
-
-/** The result ends with the row of the first token. `tokens` has one for each job. */
-export function additionOf(
-  queue: string,
-  jobs: readonly NewJob[],
-  tokens: readonly string[],
-): TransactionCommand {
-  const puts = jobs.flatMap((job, at) => putsOfJob(queue, tokens[at] ?? "", job));
-  const then = [...puts, ...firstRow(queue, tokens)];
-  return { op: "transaction", conditions: [], then, otherwise: [] };
-}
-
-/**
- * Finishes some jobs and takes others, without the feature `job-steps`. If it takes any, the result ends with the row of the first new token. If a
- * condition fails, the result has the revision of each token in `finished`, and so tells which of these jobs are lost.
- */
-export function exchangeOf(
-  queue: string,
-  finished: readonly string[],
-  claims: readonly JobMove[],
-): TransactionCommand {
-  const parts = [
-    ...finished.map((token) => finishOf(queue, token)),
-    ...claims.map(({ from, to, state }) => asHolder(queue, from, [stateRow(queue, to, state)])),
-  ];
-  const newTokens = claims.map(({ to }) => to);
-  return {
-    op: "transaction",
-    conditions: parts.flatMap(({ conditions }) => conditions),
-    then: [...parts.flatMap(({ then }) => then), ...firstRow(queue, newTokens)],
-    otherwise: finished.map((token) => ({ op: "revision", key: dueKey(queue, token) })),
-  };
 }
 
 /** The token in the row with which a result ends. Null if it ends with something else. */

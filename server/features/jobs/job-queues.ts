@@ -39,12 +39,10 @@ import {
   priorityOf,
   scheduleLane,
   tokenAt,
-  tokenOfDueKey,
   valueKeyOfJob,
   wallLane,
   type JobState,
 } from "../../state/commands/job-rows.ts";
-import type { Row } from "../../state/commands/row.ts";
 import type { TransactionCommand } from "../../state/commands/transaction.ts";
 import { isLeased } from "../../state/jobs/taken-jobs.ts";
 import {
@@ -56,12 +54,7 @@ import {
 } from "../../state/jobs/job-state.ts";
 import { failedOperationIn } from "../../store/failure-reason.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
-import {
-  clocksOf,
-  finishObstacle,
-  recentClocks,
-  type JobSurroundings,
-} from "../../store/job-surroundings.ts";
+import { clocksOf, recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";
 import {
   lostJob,
   type AddedAnswer,
@@ -71,27 +64,12 @@ import {
   type TakenJob,
   type Taking,
 } from "../../store/jobs.ts";
-import {
-  additionObstacle,
-  firstTokenOf,
-  jobIdsOf,
-  putJobInTurn,
-  putJobOf,
-} from "../../store/new-jobs.ts";
+import { firstTokenOf, jobIdsOf, putJobInTurn } from "../../store/new-jobs.ts";
 import type { Store } from "../../store/store.ts";
-import { addedAnswer, tokensFrom } from "./added-jobs.ts";
-import { JobExchange, type Exchanged } from "./job-exchange.ts";
-import {
-  additionOf,
-  finishOf,
-  lastingFinishOf,
-  lastMoveOf,
-  moveOf,
-  tokenInResults,
-  withdrawalOf,
-} from "./job-moves.ts";
+import { addedAnswer } from "./added-jobs.ts";
+import { JobExchange, type AskedJobs, type Exchanged } from "./job-exchange.ts";
+import { finishOf, lastMoveOf, moveOf, tokenInResults, withdrawalOf } from "./job-moves.ts";
 import { dueMsOf, JobSearch, type Waiting } from "./job-search.ts";
-import type { AskedJobs } from "./listed-claims.ts";
 import { addOccurrence } from "./schedules.ts";
 
 interface GivingBack {
@@ -147,7 +125,6 @@ export class JobQueues {
     this.exchange = new JobExchange({
       store,
       node,
-      claiming: this.#search.claiming,
       settle: (queue, token, state) =>
         token.startsWith(scheduleLane)
           ? addOccurrence({ store, node, queue }, token)
@@ -159,16 +136,11 @@ export class JobQueues {
     return this.#node.replica.logTime.ms;
   }
 
-  /** Adds all jobs whose ids are free, or none. With the feature `job-turns`, they keep the order of the list and of the calls. */
+  /** Adds all jobs whose ids are free, or none. They keep the order of the list and of the calls. */
   async add(queue: string, jobs: readonly NewJob[], once: JobWrite): Promise<AddedAnswer> {
-    const { replica } = this.#node;
-    const hasOptions = jobs.some(({ options }) => options !== undefined);
-    // With the feature, all calls wait equally long, so that no call overtakes another one.
-    const obstacle =
-      hasOptions && !replica.hasJobTurns ? await additionObstacle(replica, jobs) : null;
-    const clocks = obstacle ?? (await recentClocks(this.#store, this.#node));
+    const clocks = await recentClocks(this.#store, this.#node);
     if ("ok" in clocks) return clocks;
-    const done = await this.#store.transact(this.#additionOf(queue, jobs, hasOptions), once);
+    const done = await this.#store.transact(this.#additionOf(queue, jobs), once);
     return addedAnswer(queue, jobs, done);
   }
 
@@ -178,14 +150,9 @@ export class JobQueues {
     jobs: readonly NewJob[],
     once: JobWrite,
   ): Promise<Result<{ readonly answers: AddedAnswer[] }>> {
-    const { replica } = this.#node;
-    const obstacle = replica.hasJobTurns ? null : await replica.jobTurnsObstacle();
-    // With this code, clients send the jobs in an older form.
-    if (obstacle?.code === "conflict")
-      return notApplied({ ok: false, code: "not_implemented", detail: obstacle.detail });
-    const clocks = obstacle ?? (await recentClocks(this.#store, this.#node));
+    const clocks = await recentClocks(this.#store, this.#node);
     if ("ok" in clocks) return clocks;
-    const additions = jobs.map((job) => this.#additionOf(queue, [job], true));
+    const additions = jobs.map((job) => this.#additionOf(queue, [job]));
     const done = await this.#store.transactEach(additions, { ...once, hasOwnRevisions: true });
     if (!done.ok) return done;
     const answers = done.results.map((result, at) =>
@@ -194,21 +161,17 @@ export class JobQueues {
     return { ok: true, answers };
   }
 
-  #additionOf(queue: string, jobs: readonly NewJob[], hasOptions: boolean): TransactionCommand {
-    const { hasJobTurns } = this.#node.replica;
+  #additionOf(queue: string, jobs: readonly NewJob[]): TransactionCommand {
     const [nowMs, ids] = [this.#logMs, jobIdsOf(this.#node)];
-    if (!hasJobTurns && !hasOptions) {
-      const first = jobToken(nowMs + (jobs[0]?.delayMs ?? 0), ids.next());
-      return additionOf(queue, jobs, tokensFrom(first, jobs));
-    }
-    const put = hasJobTurns ? putJobInTurn : putJobOf;
-    const then = jobs.map((job) => put(queue, firstTokenOf(job, nowMs, ids), job));
+    const then = jobs.map((job) => putJobInTurn(queue, firstTokenOf(job, nowMs, ids), job));
     return { op: "transaction", conditions: [], then, otherwise: [] };
   }
 
   /** Resolves to null if no job is due within `waitMs`. */
   async take(queue: string, asked: Taking): Promise<Result<{ readonly job: TakenJob | null }>> {
-    const taken = await this.#search.run(queue, asked, (due) => this.#claim(queue, due, asked));
+    const taken = await this.#search.run(queue, asked, () =>
+      this.#search.countTaker(queue, this.#takeDue(queue, asked)),
+    );
     return taken ?? { ok: true, job: null };
   }
 
@@ -253,38 +216,20 @@ export class JobQueues {
     }
   }
 
-  /** Takes a job, because `due` is due. Returns null if there is nothing to take after all. */
-  async #claim(
+  /** Null if there is nothing to take after all. */
+  async #takeDue(
     queue: string,
-    due: Row,
-    { leaseMs, gone }: Pick<Taking, "leaseMs" | "gone">,
-  ): Promise<Result<{ readonly job: TakenJob | null }> | null> {
-    const from = tokenOfDueKey(queue, due.key);
-    const before = jobStateIn(due.value);
-    this.#search.claiming.add(due.key);
-    try {
-      if (isUsedUp(before)) {
-        const failed = await this.#failOrPostpone(queue, from, before);
-        return failed.ok || failed.code === "conflict" ? null : failed;
-      }
-      const nowMs = this.#logMs;
-      const taken = await this.exchange.takeOne({ queue, leaseMs, gone }, { row: due, nowMs });
-      if (!taken.ok) return taken;
-      const [job] = taken.jobs;
-      if (job === undefined) return null;
-      if (!gone.aborted) return { ok: true, job };
-      // The client does not learn that it has the job, so the job is the first again.
-      const { token, isSuspect = false } = job;
-      await this.giveBack(queue, token, {
-        delayMs: undefined,
-        wasTried: false,
-        isSuspect,
-        once: {},
-      });
-      return { ok: true, job: null };
-    } finally {
-      this.#search.claiming.delete(due.key);
-    }
+    { leaseMs, gone }: Taking,
+  ): Promise<Result<{ readonly job: TakenJob }> | null> {
+    const taken = await this.exchange.run({ queue, finish: [], count: 1, leaseMs, gone }, {});
+    if (!taken.ok) return taken;
+    const [job] = taken.jobs;
+    if (job === undefined) return null;
+    if (!gone.aborted) return { ok: true, job };
+    // The client does not learn that it has the job, so the job is the first again.
+    const { token, isSuspect = false } = job;
+    await this.giveBack(queue, token, { delayMs: undefined, wasTried: false, isSuspect, once: {} });
+    return null;
   }
 
   /** The token of the same job, due after `ms`. It differs from `token`. */
@@ -340,8 +285,7 @@ export class JobQueues {
     token: string,
     { atMs = neverMs, wakeAt, waitsFor = [], once }: Suspending,
   ): Promise<MovedAnswer> {
-    const stored =
-      (await this.#node.replica.stepRecordsObstacle()) ?? (await this.#stateOf(queue, token));
+    const stored = await this.#stateOf(queue, token);
     if ("ok" in stored) return stored;
     const { id = "", lane = "" } = partsOfToken(token) ?? {};
     const to = jobToken(atMs, id, wallLane(priorityOf(lane)));
@@ -397,13 +341,9 @@ export class JobQueues {
   }
 
   /** Deletes the job. Without a taker, this cancels it. */
-  async finish(queue: string, token: string, once: JobWrite): Promise<MovedAnswer> {
-    const { replica } = this.#node;
-    const obstacle = replica.hasJobOptions ? null : await finishObstacle(replica);
-    if (obstacle !== null) return obstacle;
-    if (isInGroupLane(token)) return this.#moved(queue, withdrawalOf(queue, token), once);
-    const finish = replica.hasJobOptions ? lastingFinishOf : finishOf;
-    return this.#moved(queue, finish(queue, token), once);
+  finish(queue: string, token: string, once: JobWrite): Promise<MovedAnswer> {
+    const end = isInGroupLane(token) ? withdrawalOf : finishOf;
+    return this.#moved(queue, end(queue, token), once);
   }
 
   /**

@@ -2,13 +2,15 @@
  * Waits until a queue has a job to take. It only reads, so a taker that waits writes nothing.
  *
  *   1. A *look* lists the first rows of each lane, and the rows of the pause and the rate limit.
- *   2. If one of these jobs is due, and no other taker of this node is claiming it, the caller tries to take a job.
- *   3. Otherwise the search sleeps until the first job is due. A watch wakes it for an earlier job, or if the gate changes.
+ *   2. If more jobs are due than this node has takes in flight, the caller tries to take a job. If these takes are enough
+ *      for the due jobs, the search waits for them, and looks again. So one job causes one write on a node.
+ *   3. If no job is due, the search sleeps until the first job is due. A watch wakes it for an earlier job, or if the gate changes.
  *      If the queue is at its limit of taken jobs, the search sleeps until a lease ends, or until a job moves.
  *
  * A due schedule counts as a due job, because the taker adds its occurrence (`schedules.ts`).
  */
 
+import { defaultLimits } from "../../limits.ts";
 import {
   dueInMsOf,
   dueKey,
@@ -37,9 +39,9 @@ export interface Waiting extends Pick<Taking, "waitMs" | "gone"> {
   readonly onNone?: () => void;
 }
 
-/** Takers choose among this number of jobs that no other taker of this node is claiming. */
-export const seenMax = 64;
-/** If other takers are claiming all due jobs, the next look is at most this much later. */
+/** A look lists this number of rows more than its takers need, so that it sees all rows of a short queue. */
+const spareRows = 64;
+/** If a due job cannot be taken yet, the next look is at most this much later. */
 const againMs = 1_000;
 /** A search that waits for a wall time looks again after this time, because a clock may be corrected. */
 const wallCheckMs = 10_000;
@@ -48,8 +50,6 @@ const sharedTurns = 8;
 
 type Look = Result<{
   readonly rows: readonly Row[];
-  /** Whether the queue has further rows. */
-  readonly more: boolean;
   readonly gate: JobGate;
   /** The end of the first lease, if the queue is at its limit of taken jobs. */
   readonly fullMs?: number;
@@ -64,33 +64,45 @@ export function dueMsOf(queue: string, key: string, clocks: JobClocks): number {
     : clocks.logMs + dueInMsOf(parts, clocks);
 }
 
-/** A random whole number from 0 to before `count`. */
-export const randomBelow = ({ random }: JobSurroundings, count: number): number =>
-  (random.bytes(1)[0] ?? 0) % count;
+interface SharedLook {
+  readonly look: Promise<Look>;
+  searches: number;
+}
 
 export class JobSearch {
-  /** The keys of jobs that this node is claiming for a taker. */
-  readonly claiming = new Set<string>();
   readonly #store: Store;
   readonly #node: JobSurroundings;
   /** Looks that have not begun, by queue. */
-  readonly #looks = new Map<string, Promise<Look>>();
+  readonly #looks = new Map<string, SharedLook>();
+  /** The takes in flight, by queue. No set is empty. */
+  readonly #takes = new Map<string, Set<Promise<unknown>>>();
 
   constructor(store: Store, node: JobSurroundings) {
     this.#store = store;
     this.#node = node;
   }
 
-  /** Calls `use` with jobs that are due, until it returns something other than null. Null if the wait ends before. */
+  /** Other searches leave one due job to `take` until it has ended. */
+  async countTaker<T>(queue: string, take: Promise<T>): Promise<T> {
+    const takes = this.#takes.get(queue) ?? new Set();
+    this.#takes.set(queue, takes.add(take));
+    try {
+      return await take;
+    } finally {
+      takes.delete(take);
+      if (takes.size === 0) this.#takes.delete(queue);
+    }
+  }
+
+  /** Calls `use` whenever a job is due, until it returns something other than null. Null if the wait ends before. */
   async run<T>(
     queue: string,
     { waitMs, gone, onNone }: Waiting,
-    use: (due: Row) => Promise<Result<T> | null>,
+    use: () => Promise<Result<T> | null>,
   ): Promise<Result<T> | null> {
-    const { replica } = this.#node;
-    noteQueue(replica, queue);
+    noteQueue(this.#node.replica, queue);
     let endMs: number | null = null;
-    let wasSlower = false;
+    let hasYielded = false;
     /** The first due job of the look before the last call of `use`. */
     let firstKey: string | undefined;
     for (;;) {
@@ -105,22 +117,23 @@ export class JobSearch {
       const openMs = Math.max(look.gate.openMs, fullMs);
       const takenMsOf = (key: string): number => Math.max(openMs, dueMsOf(queue, key, clocks));
       const allDue = look.rows.filter(({ key }) => takenMsOf(key) <= nowMs);
-      const free = allDue.filter(({ key }) => !this.claiming.has(key));
-      // Takers on other nodes begin with the oldest job too.
-      const due = free[wasSlower ? randomBelow(this.#node, free.length) : 0];
       const first = allDue[0]?.key;
       // A step moves a job if the first one is due. If it has not, the time of this node is ahead of the log.
-      const isEarly = first !== undefined && first === firstKey && replica.hasJobSteps;
-      firstKey = due === undefined || isEarly ? undefined : first;
-      if (due !== undefined && !isEarly) {
-        const answer = await use(due);
-        if (answer !== null) return answer;
-        wasSlower = true;
+      const isEarly = first === firstKey;
+      firstKey = undefined;
+      if (first !== undefined && !isEarly) {
+        const takes = this.#takes.get(queue) ?? new Set();
+        // A take may have its job already. So a search that is out of time yields only once, and then tries too.
+        if (takes.size >= allDue.length && (!hasYielded || nowMs < endMs)) {
+          hasYielded = true;
+          await Promise.allSettled(takes);
+          continue;
+        }
+        firstKey = first;
+        const answer = await use();
+        if (answer !== null || gone.aborted) return answer;
         continue;
       }
-      // Other takers of this node are claiming all listed jobs. The next listing is longer.
-      if (allDue.length > 0 && allDue.length === look.rows.length && look.more && !isEarly)
-        continue;
       onNone?.();
       if (nowMs >= endMs) return null;
       const isOnWall = ({ key }: Row): boolean => isWallLane(jobOfKey(key)?.lane ?? "");
@@ -139,30 +152,31 @@ export class JobSearch {
 
   /** Takers that ask at the same time share one look. */
   #look(queue: string): Promise<Look> {
-    const known = this.#looks.get(queue);
-    if (known !== undefined) return known;
-    const look = this.#lookSoon(queue);
-    this.#looks.set(queue, look);
-    return look;
+    const shared = this.#looks.get(queue) ?? { look: this.#lookSoon(queue), searches: 0 };
+    this.#looks.set(queue, shared);
+    shared.searches++;
+    return shared.look;
   }
 
   async #lookSoon(queue: string): Promise<Look> {
     for (let turn = 0; turn < sharedTurns; turn++) await Promise.resolve();
+    const takers = (this.#looks.get(queue)?.searches ?? 1) + (this.#takes.get(queue)?.size ?? 0);
     this.#looks.delete(queue);
-    const limit = seenMax + this.claiming.size;
-    const listed = await this.#store.list({ prefix: duePrefix(queue), limit });
+    const wanted = Math.min(takers, defaultLimits.listRowsMax - spareRows);
+    const listed = await this.#store.list({ prefix: duePrefix(queue), limit: wanted + spareRows });
     if (!listed.ok) return listed;
-    const { logTime, hasJobOptions } = this.#node.replica;
+    const { logTime } = this.#node.replica;
     const isPlain = ({ key }: Row): boolean => !key.startsWith(dueKey(queue, "_"));
     const plain = { ...listed, rows: listed.rows.filter(isPlain) };
     // Usually the listing shows that the queue has nothing but the empty lane.
     const hasAll = !listed.more && plain.rows.length === listed.rows.length;
-    if (hasAll || !hasJobOptions) return { ...plain, gate: gateIn(queue, [], logTime.ms) };
+    if (hasAll) return { ...plain, gate: gateIn(queue, [], logTime.ms) };
     const found = await lanesOf(this.#store, queue, { logMs: logTime.ms, ...local });
     if (!found.ok) return found;
     const others = await this.#firstRows(
       queue,
       found.hasSchedules ? [scheduleLane, ...found.lanes] : found.lanes,
+      wanted,
     );
     if ("ok" in others) return others;
     const fullMs = await fullUntilMs(this.#node.replica, queue, found.gate.concurrency);
@@ -170,18 +184,24 @@ export class JobSearch {
     return { ...plain, rows: [...others, ...plain.rows], gate: found.gate, fullMs };
   }
 
-  /** The first rows of these lanes without the empty one, until a lane has a job to take. */
-  async #firstRows(queue: string, lanes: readonly string[]): Promise<Row[] | Failure> {
+  /** The first rows of these lanes without the empty one, until `limit` jobs are due. */
+  async #firstRows(
+    queue: string,
+    lanes: readonly string[],
+    limit: number,
+  ): Promise<Row[] | Failure> {
     const rows: Row[] = [];
+    let dueCount = 0;
     for (const lane of lanes.filter((each) => each !== "")) {
-      const limit = 1 + this.claiming.size;
       const listed = await this.#store.list({ prefix: dueKey(queue, lane), limit, ...local });
       if (!listed.ok) return listed;
       rows.push(...listed.rows);
+      if (lane === scheduleLane) continue;
       const clocks = clocksOf(this.#node);
-      const isFree = ({ key }: Row): boolean =>
-        !this.claiming.has(key) && dueMsOf(queue, key, clocks) <= clocks.logMs;
-      if (lane !== scheduleLane && listed.rows.some(isFree)) break;
+      dueCount += listed.rows.filter(
+        ({ key }) => dueMsOf(queue, key, clocks) <= clocks.logMs,
+      ).length;
+      if (dueCount >= limit) break;
     }
     return rows;
   }

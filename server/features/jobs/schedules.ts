@@ -55,7 +55,6 @@ import {
   idInKeys,
   jobIdsOf,
   putJobInTurn,
-  putJobOf,
 } from "../../store/new-jobs.ts";
 import { occurrenceAfter, withRanges, type Timing } from "./calendar.ts";
 import { findJob } from "./job-lookup.ts";
@@ -196,8 +195,6 @@ export async function addOccurrence(access: QueueAccess, token: string): Promise
   const turn = await turnOf(access, schedule, nextMs);
   const done = "ok" in turn ? turn : await replaceBy(...turn);
   if (done.ok || done.code !== "no_space") return done;
-  // Nodes of version 1.1.0 would take the time of a held schedule for an occurrence.
-  if (!node.replica.hasJobTurns) return { ok: true };
   return replaceBy(stateOf(queue, schedule, wallMs + noSpaceMs));
 }
 
@@ -211,17 +208,15 @@ async function turnOf(
   const { name, job, overlap, catchUp, nextMs: dueMs } = schedule;
   const last = await lastOccurrence(access, schedule);
   if (!last.ok) return last;
-  const isAlone = !overlap && node.replica.hasJobTurns;
-  if (isAlone && last.state !== null) return [stateOf(queue, schedule, neverMs)];
+  if (!overlap && last.state !== null) return [stateOf(queue, schedule, neverMs)];
   if (!catchUp && last.state !== null && !hasBegun(last.state))
     return [stateOf(queue, { ...schedule, nextMs })];
   const own = { id: `${name}@${new Date(dueMs).toISOString()}`, schedule: { name, atMs: dueMs } };
   const added = { ...job, options: { ...job.options, ...own } };
-  const put = node.replica.hasJobTurns ? putJobInTurn : putJobOf;
   const moved = { ...schedule, nextMs, lastId: idInKeys(own.id) };
   return [
-    stateOf(queue, moved, isAlone ? neverMs : undefined),
-    put(queue, firstTokenOf(added, node.replica.logTime.ms, jobIdsOf(node)), added),
+    stateOf(queue, moved, overlap ? undefined : neverMs),
+    putJobInTurn(queue, firstTokenOf(added, node.replica.logTime.ms, jobIdsOf(node)), added),
   ];
 }
 
@@ -253,10 +248,6 @@ export async function changeSchedule(
   once: JobWrite,
 ): Promise<Changed> {
   const { store, node, queue } = access;
-  const obstacle = await (wanted !== null && needsTurns(wanted)
-    ? node.replica.jobTurnsObstacle()
-    : node.replica.jobOptionsObstacle());
-  if (obstacle !== null) return obstacle;
   const id = scheduleIdOf(name);
   const paid = wanted?.catchUp === true ? await addOwedOccurrences(access, wanted) : null;
   if (paid?.ok === false) return notApplied(paid);

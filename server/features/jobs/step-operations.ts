@@ -63,8 +63,6 @@ async function readSteps(
   if ((id === undefined) === (token === undefined))
     return badRequest("name the job; give either `id` or `token`", "id");
   const { store, node, queue } = access;
-  const obstacle = await node.replica.stepRecordsObstacle();
-  if (obstacle !== null) return obstacle;
   const own = id === undefined ? partsOfToken(token ?? "")?.id : await unfinishedId(access, id);
   if (typeof own !== "string") return own ?? unknownJob;
   const then = [
@@ -114,7 +112,6 @@ const jobSteps = namedObject("JobSteps", {
 });
 
 const noJob = { 404: "No job with this id waits, runs or has failed." };
-const noFeature = "The feature `step-records` is not enabled.";
 
 export const getSteps = operation({
   id: "getJobSteps",
@@ -127,7 +124,7 @@ export const getSteps = operation({
     after: optionalField(countField(0, 1_000_000), "The number of records to leave out."),
   },
   answer: jsonKind("The records.", jobSteps),
-  errors: { ...noJob, 409: `No job has this token. ${noFeature}` },
+  errors: { ...noJob, 409: "No job has this token." },
   run: (_, { queue, ...query }, call) => readSteps(accessTo(queue, call), query),
 });
 
@@ -187,7 +184,7 @@ export const signalJob = operation({
     parse: (head, body) => jsonOfBody(head, body, signalJson),
   },
   answer: writtenKind("Whether the signal counts.", signalled),
-  errors: { ...noJob, 409: noFeature, 413: "The value, or all records of the job, are too large." },
+  errors: { ...noJob, 413: "The value, or all records of the job, are too large." },
   async run(_, { queue, id, name }, call) {
     const access = accessTo(queue, call);
     // This read checks the rights, so it comes before the work on the value.

@@ -107,7 +107,6 @@ export const callBatch = operation({
   },
   errors: {
     ...tooLarge,
-    501: "The cluster has a node of an older version.",
     507: "A disk is full, or the data is above its quota.",
   },
   isData: true,

@@ -202,7 +202,6 @@ export function changeInPlace(all: readonly InPlace[]): HttpOperation {
     errors: {
       404: "The key does not exist, for `getdel` and `touch`.",
       409: "The operation is impossible for the current value.",
-      501: "`expiresAt` or `ttl=none` is given, and the cluster has a node of an older version.",
     },
     handle(call) {
       const op = /(?:^|&)op=([^&]*)/.exec(queryOf(call.target))?.[1];

@@ -188,7 +188,6 @@ export const putOperation = operation({
     ...conditionFails,
     404: "There is no such lease.",
     413: "The value is too large.",
-    501: "`expiresAt` or `ttl=keep` is given, and the cluster has a node of an older version.",
     507: "A disk is full, or the data is above its quota.",
   },
   handle: withKey(put, true),

@@ -1,22 +1,20 @@
-/** Executes a transaction that adds or finishes jobs, or stores a step. Its results and failures name the operations of the request, not those of the log. */
+/** Executes a transaction that adds or finishes jobs, or stores a step. Its results name the operations of the request, not those of the log. */
 
 import { Buffer } from "node:buffer";
 import {
   concernsNoJob,
-  needsJobOptions,
-  requestedPositions,
   withPutsOfJobs,
   type RequestedTransaction,
 } from "../../api/operations/requested-transaction.ts";
 import { jobValueKey } from "../../state/commands/job-rows.ts";
+import { oneResultEach } from "../../state/earlier/job-additions.ts";
 import { shownValue, type Failure, type Result } from "../../store/failure.ts";
 import { resultJson } from "../../store/format/transaction-json.ts";
 import { recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";
-import { additionObstacle, idOfJob, jobIdsOf, queueWithoutShardKey } from "../../store/new-jobs.ts";
+import { idOfJob, jobIdsOf, queueWithoutShardKey } from "../../store/new-jobs.ts";
 import type { OnceOptions } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";
 import { firstKeyOf } from "../../store/transaction-keys.ts";
-import { failedOperationIn, ofOperation } from "../../store/failure-reason.ts";
 
 /** The id and the time of a job are no part of its shard key. */
 export const firstKeyWithJobs = (sent: RequestedTransaction): string | undefined =>
@@ -28,7 +26,6 @@ export const firstKeyWithJobs = (sent: RequestedTransaction): string | undefined
           wallMs: 0,
           ids: { next: () => "0" },
           newLink: () => "0",
-          hasJobTurns: false,
         }),
   );
 
@@ -45,37 +42,27 @@ export async function transactWithJobs(
   sent: RequestedTransaction,
   { store, once, jobs }: { store: Store; once: OnceOptions; jobs: JobSurroundings },
 ): Promise<JsonAnswer> {
-  const all = [...sent.then, ...sent.otherwise];
-  const added = all.filter((each) => each.op === "addJob");
-  const mayLackFeature = !jobs.replica.hasJobTurns && all.some(needsJobOptions);
-  const obstacle = mayLackFeature ? await additionObstacle(jobs.replica, added) : null;
-  const clocks = obstacle ?? (await recentClocks(store, jobs));
+  const clocks = await recentClocks(store, jobs);
   if ("ok" in clocks) return clocks;
-  const { hasJobTurns } = jobs.replica;
   const logged = withPutsOfJobs(sent, {
     nowMs: clocks.logMs,
     wallMs: clocks.wallMs,
     ids: jobIdsOf(jobs),
     newLink: () => Buffer.from(jobs.random.bytes(linkBytes)).toString("base64url"),
-    hasJobTurns,
   });
   const done = await store.transact(logged, once);
   if (!done.ok) {
     const detail = splitQueueIn(done, sent);
-    return detail === undefined ? renumbered(done, sent, hasJobTurns) : { ...done, detail };
+    return detail === undefined ? done : { ...done, detail };
   }
   const side = done.succeeded ? sent.then : sent.otherwise;
-  // A repeated request gets the results of its first try, which may have had the other form.
-  const positions = requestedPositions(side, done.results.length === side.length);
-  const results = done.results
-    .filter((_, at) => positions[at] !== positions[at - 1])
-    .map((result, at) => {
-      const asked = side[at];
-      if (result.op !== "putJob" || asked?.op !== "addJob") return resultJson(result);
-      if (asked.options === undefined) return { revision: done.revision };
-      const id = idOfJob(result.token, asked.options);
-      return { revision: done.revision, id, added: result.isAdded };
-    });
+  const results = oneResultEach(side, done.results).map((result, at) => {
+    const asked = side[at];
+    if (result.op !== "putJob" || asked?.op !== "addJob") return resultJson(result);
+    if (asked.options === undefined) return { revision: done.revision };
+    const id = idOfJob(result.token, asked.options);
+    return { revision: done.revision, id, added: result.isAdded };
+  });
   return { ...done, results };
 }
 
@@ -93,19 +80,4 @@ function splitQueueIn(
       : detail.replace(shownValue(key), () => `the queue ${shownValue(job.queue)}`);
   }
   return undefined;
-}
-
-/** Gives the operation that failed its number in the request, or no number if that depends on the side. */
-function renumbered(
-  failure: Failure,
-  { conditions, then, otherwise }: RequestedTransaction,
-  hasJobTurns: boolean,
-): Failure {
-  const failed = failedOperationIn(failure);
-  if (failed === null) return failure;
-  const sides = conditions.length === 0 ? [then] : [then, otherwise];
-  const [at, other = at] = sides.flatMap(
-    (side) => requestedPositions(side, hasJobTurns)[failed.position] ?? [],
-  );
-  return at !== undefined && at === other ? ofOperation(failed.cause, at) : failed.cause;
 }

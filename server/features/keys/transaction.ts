@@ -157,7 +157,6 @@ export const transactOperation = operation({
   errors: {
     409: "An operation is impossible for the current value. Nothing was executed.",
     415: "The body is not `application/json`.",
-    501: "An operation is too new for a node of the cluster.",
   },
   isData: true,
   bodyBytesMax: defaultLimits.transactionBytesMax,

@@ -55,8 +55,6 @@ import {
   seriesValuesInText,
 } from "./series-body.ts";
 
-const notYet = { 409: "A member runs an older version, which has no series." };
-
 const prefixField = optionalField(v.string(), "All series whose names begin with it.");
 
 export const timePointField = withTraits(parsedBy(v.string(), parseTimePoint, timePointForm), {
@@ -86,7 +84,6 @@ export const addToSeries = operation({
   }),
   answer: writtenKind("The values were added.", v.object({ added: natural, revision: natural })),
   errors: {
-    ...notYet,
     413: `There are more than ${seriesValuesMax} values.`,
     415: "The body is neither `application/json` nor `text/plain`.",
   },
@@ -229,7 +226,6 @@ export const deleteSeries = operation({
     "The series were deleted.",
     v.object({ deleted: natural, revision: natural }),
   ),
-  errors: notYet,
   run: async ({ store }, values) =>
     unclear(values) ??
     store.series.remove(
@@ -267,6 +263,5 @@ export const lengthenSeries = operation({
   shardBy: () => "all",
   ignoresKey: true,
   answer: writtenKind("The levels are lengthened.", v.object({ revision: natural })),
-  errors: notYet,
   run: ({ store }, { levels }) => store.series.lengthen(levels),
 });

@@ -24,7 +24,7 @@ import {
 import type { Clock } from "../../ports.ts";
 import { assert } from "../../base/assert.ts";
 import type { Index } from "../../raft/entry.ts";
-import { badRequest, notApplied, type Failure, type Result } from "../../store/failure.ts";
+import { badRequest, notApplied, type Result } from "../../store/failure.ts";
 import type {
   Abortable,
   ListedPart,
@@ -65,8 +65,6 @@ export interface ReplicaSeriesOptions {
   readonly read: (query: Query, options: ReadOptions) => Promise<QueryAnswer>;
   /** Default: the parts of a response are not counted. */
   readonly responses?: Pick<ResponseBudget, "collect">;
-  /** Why the cluster cannot have series yet. Null if it can. */
-  readonly obstacle: () => Failure | null;
 }
 
 const hourMs = 3_600_000;
@@ -92,7 +90,7 @@ export class ReplicaSeries implements SeriesPort {
     if (kept?.ok === false) return notApplied(kept);
     const keptMs = Math.max(keptMsMin, ...(kept?.levels ?? []).map((level) => level.keptMs));
     const clock = { nowMs, oldestMs: nowMs - keptMs };
-    const failure = wrongValues(values, clock) ?? this.#options.obstacle();
+    const failure = wrongValues(values, clock);
     if (failure !== null) return notApplied(failure);
     const answer = await this.#options.write({ op: "add", nowMs, values }, options);
     if (!answer.ok) return answer;
@@ -103,8 +101,7 @@ export class ReplicaSeries implements SeriesPort {
     const isPrefix = "prefix" in selection;
     const name = isPrefix ? selection.prefix : selection.name;
     const wrong = isPrefix ? wrongPrefix(name) : wrongName(name, "name");
-    const failure = wrong ?? this.#options.obstacle();
-    if (failure !== null) return notApplied(failure);
+    if (wrong !== null) return notApplied(wrong);
     for (let deleted = 0; ;) {
       const answer = await this.#options.write({ op: "delete", name, isPrefix }, options);
       if (!answer.ok) return deleted === 0 ? answer : { ...answer, outcome: "unknown" as const };
@@ -124,7 +121,7 @@ export class ReplicaSeries implements SeriesPort {
 
   async lengthen(asked: readonly SeriesLevel[], options: Abortable = {}) {
     const kept = await this.levels();
-    const failure = kept.ok ? (wrongLevels(asked, kept.levels) ?? this.#options.obstacle()) : kept;
+    const failure = kept.ok ? wrongLevels(asked, kept.levels) : kept;
     if (failure !== null) return notApplied(failure);
     const answer = await this.#options.write({ op: "lengthen", levels: asked }, options);
     return answer.ok ? ({ ok: true, revision: answer.result.revision } as const) : answer;

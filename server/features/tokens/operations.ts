@@ -142,7 +142,7 @@ const createToken = operation({
   ),
   errors: {
     404: "The rights name a keyspace that does not exist.",
-    409: "A member runs an older version, which does not check tokens, or there are too many tokens.",
+    409: "There are too many tokens.",
   },
   async run({ store }, { name, rights, ttl, id, sha256 }) {
     if ((id === undefined) !== (sha256 === undefined)) {

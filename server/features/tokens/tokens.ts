@@ -42,8 +42,6 @@ export interface StoreTokensOptions {
   readonly refresh: () => Promise<Failure | null>;
   /** Resolves when the members are past an entry, and names those that are not. */
   readonly barrier: (revision: Index) => Promise<readonly NodeId[]>;
-  /** Why the cluster cannot have tokens yet. Null if it can. */
-  readonly obstacle: () => Failure | null;
   /** Default: there are no keyspaces. */
   readonly hasKeyspace?: ((name: string) => boolean) | undefined;
   /** See `CatalogTable.lastFormerToken`. Default: no keyspace was created again. */
@@ -81,10 +79,10 @@ export class StoreTokens implements TokenPort {
   /** If `signal` aborts before the token is in the log, there is none. */
   async create(asked: NewToken, options: Abortable = {}): Promise<Result<CreatedToken>> {
     const { name, rights, ttlMs = ttlMsMax, made } = asked;
-    const { table, clock, random, refresh, barrier, obstacle, hasKeyspace } = this.#options;
+    const { table, clock, random, refresh, barrier, hasKeyspace } = this.#options;
     const problem = problemOf(asked);
     if (problem !== null) return notApplied(problem);
-    const failure = (await refresh()) ?? obstacle() ?? (table.count >= tokensMax ? tooMany : null);
+    const failure = (await refresh()) ?? (table.count >= tokensMax ? tooMany : null);
     if (failure !== null) return notApplied(failure);
     // If the keyspace exists, the feature `keyspaces` is in force, so every member can read these rights.
     const unknown = Object.keys(rights.keyspaces ?? {}).find((each) => !hasKeyspace?.(each));

@@ -59,49 +59,37 @@ export type Executed = Exclude<
   { readonly op: "refused" | "mismatch" | "expired" | "large" }
 >;
 
-/** The command as it goes into the log. `knowsLives`: the feature `lasting-requests` is in force. */
-export function commandForLog(
-  command: PlainCommand,
-  options: WriteOptions,
-  knowsLives = false,
-): Command {
+/** The command as it goes into the log. */
+export function commandForLog(command: PlainCommand, options: WriteOptions): Command {
   const { idempotencyKey: requestKey, fingerprint } = options;
   if (requestKey === undefined) return command;
   const own = fingerprint ?? fingerprintOf(encodeCommand(command));
-  return withLife({ op: "once", requestKey, fingerprint: own, command }, options, knowsLives);
+  return withLife({ op: "once", requestKey, fingerprint: own, command }, options);
 }
 
 /** The command for series as it goes into the log. */
 export function seriesCommandForLog(
   command: SeriesCommand,
   options: OnceOptions,
-  knowsLives = false,
 ): SeriesCommand | OnceCommand<SeriesCommand> {
   const { idempotencyKey: requestKey, fingerprint } = options;
   if (requestKey === undefined) return command;
   // A repeated request has another time.
   const timeless = command.op === "add" ? { ...command, nowMs: 0 } : command;
   const own = fingerprint ?? fingerprintOf(encodeSeriesCommand(timeless));
-  return withLife({ op: "once", requestKey, fingerprint: own, command }, options, knowsLives);
+  return withLife({ op: "once", requestKey, fingerprint: own, command }, options);
 }
 
-/** The command for an index as it goes into the log. A cluster with indexes has the feature `lasting-requests`. */
+/** The command for an index as it goes into the log. */
 export function indexCommandForLog(command: FieldIndexCommand, options: OnceOptions): Uint8Array {
   const bytes = encodeIndexCommand(command);
   const { idempotencyKey: requestKey, fingerprint = fingerprintOf(bytes) } = options;
   if (requestKey === undefined) return bytes;
-  return encodeOnce(
-    withLife({ op: "once", requestKey, fingerprint, command }, options, true),
-    bytes,
-  );
+  return encodeOnce(withLife({ op: "once", requestKey, fingerprint, command }, options), bytes);
 }
 
-function withLife<Inner>(
-  once: OnceCommand<Inner>,
-  options: OnceOptions,
-  knowsLives: boolean,
-): OnceCommand<Inner> {
-  if (!knowsLives || !hasShortLife(options)) return once;
+function withLife<Inner>(once: OnceCommand<Inner>, options: OnceOptions): OnceCommand<Inner> {
+  if (!hasShortLife(options)) return once;
   const { op, requestKey, fingerprint, command } = once;
   return { op, requestKey, fingerprint, command, isShortLived: true };
 }

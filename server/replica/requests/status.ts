@@ -9,11 +9,7 @@ import { sourceId } from "../loop/leadership.ts";
 import type { Clock } from "../../ports.ts";
 import { memberOf, type Configuration, type MemberRole } from "../../raft/configuration.ts";
 import { index, term, type NodeId } from "../../raft/entry.ts";
-import {
-  featuresOfRelease,
-  type Feature,
-  type HeldRelease,
-} from "../../state/keys/known-features.ts";
+import { featuresOfRelease, type HeldRelease } from "../../state/keys/known-features.ts";
 import type { MemberInfo, MembersAnswer, ShownRole } from "../../store/cluster.ts";
 import { staleFailure, type Failure } from "../../store/failure.ts";
 import type { MemberStatus, Status } from "../../store/store.ts";
@@ -170,25 +166,6 @@ export const membersAnswer = (configuration: Configuration): MembersAnswer => ({
   members: memberInfos(configuration),
   revision: configuration.revision,
 });
-
-/**
- * Why a feature is not in force. A member with an older version would let requests without a token in, and could not
- * apply an entry with series. `what` follows "a version that does not".
- */
-export function featureObstacle({ members }: Status, feature: Feature, what: string): Failure {
-  const old = members.filter(({ features }) => features?.includes(feature) !== true);
-  const held = old.filter(({ featuresOf }) => featuresOf !== undefined).map(({ id }) => id);
-  if (held.length > 0) {
-    const detail = `these nodes run with --features-of, which excludes the feature ${feature}: ${held.join(", ")}; restart them without that setting, which makes the upgrade final`;
-    return { ok: false, code: "conflict", detail, retryAfterSeconds: 1 };
-  }
-  const nodes = old.map(({ id }) => id).join(", ");
-  const detail =
-    nodes === ""
-      ? "the cluster has just formed or been upgraded; try again in a moment"
-      : `these nodes do not run, or run a version that does not ${what}: ${nodes}; start or update them first`;
-  return { ok: false, code: "conflict", detail, retryAfterSeconds: 1 };
-}
 
 const repairing = staleFailure("this node is being repaired");
 

@@ -197,10 +197,6 @@ function numberAt(token: string, start: number): number {
   return number;
 }
 
-/** Members without the feature `job-turns` cannot read an entry that names such a token. */
-export const hasTurn = (token: string): boolean =>
-  token.includes(".") && (partsOfToken(token)?.turn ?? 0) > 0;
-
 /** The queue and the token in the key of a job's state. Null for all other keys. */
 export function jobOfKey(key: string): (TokenParts & { readonly queue: string }) | null {
   const at = mayBeJobState(key) ? key.lastIndexOf("/due/") : -1;

@@ -245,14 +245,6 @@ export function readsOnly({ conditions, then, otherwise }: TransactionCommand): 
 export const isReadOperation = ({ op }: Pick<TransactionOperation, "op">): boolean =>
   op === "get" || op === "range" || op === "revision";
 
-/** Whether the transaction needs the feature `deadlines`. */
-export const needsDeadlines = ({ then, otherwise }: TransactionCommand): boolean =>
-  [...then, ...otherwise].some((each) => {
-    if (each.op === "put") return each.expiresAtMs !== undefined || each.keepsDeadline === true;
-    if (each.op === "touch") return each.ttlMs === undefined;
-    return each.op === "holdDates" || each.op === "resumeDates";
-  });
-
 export type TransactionOperationResult =
   | { readonly op: "put"; readonly created: boolean; readonly revision: Index }
   | { readonly op: "delete"; readonly deleted: 0 | 1 }

@@ -6,7 +6,6 @@ import * as assert from "uvu/assert";
 import { openKv } from "../../../client/adapters/deno-kv.ts";
 import { connect } from "../../../client/client.ts";
 import { simulate } from "../../../lab/simulate.ts";
-import { fakeClient } from "../../client/fake-server.ts";
 import { lost, rawEntry, rawProblem, RawServer } from "../../client/raw-server.ts";
 import { rejection, relayedClient, type ClientRelay } from "../relayed-client.ts";
 
@@ -33,14 +32,6 @@ for (const header of ["passes", "drops"]) {
       assert.ok(keys.length > 1 && new Set(keys).size === 1, "the retries have the same key");
     }));
 }
-
-test("a write of Deno KV that a node rejects because of older members is not applied", async () => {
-  const text = "these nodes do not run, or run a version that does not know it: 2";
-  const headers = { "Content-Type": "text/plain; charset=utf-8", "X-KV-Outcome": "not_applied" };
-  const { kv, asked } = fakeClient(() => new Response(text, { status: 409, headers }));
-  const error = await rejection(kv.request({ method: "POST", path: "/v2/atomic_write" }));
-  assert.equal([error.outcome, asked.length], ["not_applied", 1]);
-});
 
 test("a write that is rejected after a kept connection has lost it is unknown", async () => {
   const server = new RawServer((request, turn) => {

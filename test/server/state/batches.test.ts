@@ -4,8 +4,6 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MapRequests } from "../../../lab/state/map-requests.ts";
 import { MapRows } from "../../../lab/state/map-rows.ts";
-import { systemClock } from "../../../node/process/system.ts";
-import { DenoDatabases } from "../../../server/features/deno/databases.ts";
 import { must } from "../../../server/base/assert.ts";
 import { index } from "../../../server/raft/entry.ts";
 import { entriesOf, type BatchCommand } from "../../../server/state/commands/batch.ts";
@@ -213,32 +211,7 @@ test("a chain of which only a part is accepted has the outcome unknown", async (
   assert.equal(!failed.ok && [failed.code, failed.outcome], ["overloaded", "unknown"]);
 });
 
-test("no batch enters the log before all members know the feature", async () => {
-  const { nodes, store } = cluster(knownFeatures.filter((name) => name !== "batches"));
-  for (const calls of [[], [incr("a")]]) {
-    const answer = await untilSettled(nodes, store.transactEach(calls));
-    assert.equal(!answer.ok && [answer.code, answer.outcome], ["not_implemented", "not_applied"]);
-  }
-});
-
 const own = { hasOwnRevisions: true, idempotencyKey: "r" };
-
-test("own revisions wait for their feature", async () => {
-  const { nodes, store } = cluster(knownFeatures.filter((name) => name !== "ordered-calls"));
-  const answer = await untilSettled(nodes, store.transactEach([], own));
-  assert.equal(!answer.ok && [answer.code, answer.outcome], ["not_implemented", "not_applied"]);
-  assert.is((await untilSettled(nodes, store.chainObstacle()))?.code, "not_implemented");
-});
-
-test("dates of Deno KV wait for their feature, in a chain and alone", async () => {
-  const { nodes, store } = cluster(knownFeatures.filter((name) => name !== "deadlines"));
-  const deno = new DenoDatabases(store, systemClock);
-  const [write, options] = [{ checks: [], mutations: [], enqueues: [] }, { usesDates: true }];
-  const chained = await untilSettled(nodes, deno.writeEach("", [], options));
-  const alone = await untilSettled(nodes, deno.write("", write, options));
-  for (const answer of [chained, alone])
-    assert.equal(!answer.ok && [answer.code, answer.outcome], ["not_implemented", "not_applied"]);
-});
 
 test("no call overtakes a read that is too large for a batch, also in a retry", async () => {
   const { nodes, store } = cluster();

@@ -29,14 +29,14 @@ const all = { ...definition, equals: [] };
 const value = Buffer.from(JSON.stringify({ name: "n".repeat(250) }));
 
 /** `store` is on a follower. Its reads have very small steps. */
-async function cluster(keyCount: number, features = automaticFeatures) {
+async function cluster(keyCount: number) {
   const database = (): KeyValueStore => {
     const { store } = new Scene(join(root, `${databases.length}.sqlite`), noSyncs);
     databases.push(store);
     return store;
   };
   const logSizes = { segmentBytes: 64 << 10, preallocateBytes: 64 << 10 };
-  const nodes = new SimulatedNodes({ count: 3, database, features, logSizes });
+  const nodes = new SimulatedNodes({ count: 3, database, features: automaticFeatures, logSizes });
   nodes.quotaBytes = 1e9;
   const leader = nodes.awaitLeader();
   nodes.time.run(2_000);
@@ -65,17 +65,6 @@ async function cluster(keyCount: number, features = automaticFeatures) {
   );
   return { nodes, follower, store, done, codeOf, laterState, info: nodes.replica(leader).info };
 }
-
-test("nothing gets into the log before the feature is in force", async () => {
-  const { store, codeOf, info } = await cluster(
-    0,
-    automaticFeatures.filter((name) => name !== "indexes"),
-  );
-  const before = info.lastLogIndex;
-  assert.is(await codeOf(store.indexes.create(definition)), "conflict");
-  assert.is(await codeOf(store.indexes.drop(definition)), "conflict");
-  assert.is(info.lastLogIndex, before);
-});
 
 test("a build that exceeds the quota says that it is paused, and a drop frees its space", async () => {
   const { nodes, store, done, codeOf, laterState, info } = await cluster(1_000);

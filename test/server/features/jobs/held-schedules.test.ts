@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { JobScene, type JobJson, withoutTurns } from "./job-scene.ts";
+import { JobScene, type JobJson } from "./job-scene.ts";
 
 const declare = (scene: JobScene, body: object = {}, name = "s") =>
   scene.ok("PUT", `q/schedule?name=${name}`, { every: "1s", value: name, ...body });
@@ -127,13 +127,6 @@ test("an occurrence without space is not due for a while, and is not lost", asyn
   scene.store.transact = transact;
   scene.store.timeMs += 10_000;
   assert.equal((await scene.drain("q")).map(secondOf).slice(0, 3), [2, 3, 4]);
-});
-
-test("a schedule that older nodes would misread waits for the feature", async () => {
-  const scene = new JobScene(withoutTurns);
-  for (const body of [{ every: "1s", overlap: false }, { cron: "0/5 * * * *" }])
-    assert.is((await scene.ask("PUT", "q/schedule?name=s", { value: "", ...body })).status, 409);
-  await declare(scene, { overlap: true });
 });
 
 test.run();

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultLimits } from "../../../../server/limits.ts";
-import { JobScene, withoutSteps, withoutTurns, type JobJson } from "./job-scene.ts";
+import { JobScene, type JobJson } from "./job-scene.ts";
 
 const valuesOf = (json: JobJson) => (json["jobs"] as JobJson[]).map((job) => job["value"]);
 const numbers = (length: number) => Array.from({ length }, (_, at) => String(at));
@@ -114,11 +114,6 @@ test("beyond the limit, a request is not held, and writes only if a job is due",
   assert.is((await hold(scene)).json, null);
 });
 
-test("until the cluster can take jobs in one operation, a request is not held", async () => {
-  const scene = new JobScene(withoutSteps);
-  assert.equal(await gotOf(scene, await hold(scene)), []);
-});
-
 test("wrong headers are rejected, and no job is finished", async () => {
   const scene = new JobScene();
   const finish = [await scene.add("mail", "one")];
@@ -144,16 +139,6 @@ test("`KV-Take` counts up to the limit, and a retry without it gets the same job
   const first = await scene.ok("POST", "mail/next", { finish }, { ...key, "kv-take": "100" });
   assert.equal(valuesOf(first), numbers(128).slice(60));
   assert.equal(await scene.ok("POST", "mail/next", { finish }, key), first);
-});
-
-test("without job turns, a batch has at most 60 jobs", async () => {
-  const scene = new JobScene(withoutTurns);
-  const { status, json } = await addAll(scene, 61);
-  assert.equal([status, json["detail"]], [413, "`jobs` has 61 jobs; use at most 60"]);
-  assert.is((await scene.ask("POST", "mail/next", { take: 61 })).status, 413);
-  assert.equal([(await addAll(scene, 60)).status, (await addAll(scene, 60)).status], [201, 201]);
-  const wide = await scene.ok("POST", "mail/next", { take: 1 }, { "kv-take": "100" });
-  assert.is(valuesOf(wide).length, 60);
 });
 
 test.run();

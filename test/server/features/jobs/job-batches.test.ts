@@ -4,9 +4,9 @@ import { Buffer } from "node:buffer";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultLimits } from "../../../../server/limits.ts";
+import { dueKey, tokenAt, valueKeyOfJob } from "../../../../server/state/commands/job-rows.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
-import { isHidden } from "../../../../server/state/rows/hidden-rows.ts";
-import { JobScene, testBothWays, type JobJson, withoutSteps } from "./job-scene.ts";
+import { JobScene, testScene, type JobJson } from "./job-scene.ts";
 
 const { jobBatchMax } = defaultLimits;
 const numbers = (length: number): string[] => Array.from({ length }, (_, at) => String(at));
@@ -25,20 +25,19 @@ async function next(scene: JobScene, body: object, headers: JobJson = {}) {
   return json as { finished: boolean[]; jobs: JobJson[] };
 }
 
-testBothWays(
+testScene(
   "the largest batches are added, taken and finished with one write each",
   async (scene) => {
-    const max = scene.store.hasJobTurns ? jobBatchMax : 60;
-    await addAll(scene, numbers(max));
-    const { jobs } = await next(scene, { take: max });
-    assert.equal(fieldOf(jobs, "value"), numbers(max));
+    await addAll(scene, numbers(jobBatchMax));
+    const { jobs } = await next(scene, { take: jobBatchMax });
+    assert.equal(fieldOf(jobs, "value"), numbers(jobBatchMax));
     const { finished } = await next(scene, { finish: fieldOf(jobs, "token") });
     assert.equal([new Set(finished), scene.store.rows.size], [new Set([true]), 0]);
     assert.is(scene.store.writes, 3);
   },
 );
 
-testBothWays(
+testScene(
   "each job of a batch has its own delay, and a repeated request gets the same tokens",
   async (scene) => {
     const jobs = [{ value: "late", delay: "2s" }, { value: "now" }, { value: "soon", delay: "1s" }];
@@ -53,7 +52,7 @@ testBothWays(
   },
 );
 
-testBothWays("a lost job concerns no other one, also in a repeated request", async (scene) => {
+testScene("a lost job concerns no other one, also in a repeated request", async (scene) => {
   await addAll(scene, numbers(5));
   const finish = fieldOf((await next(scene, { take: 3 })).jobs, "token");
   await scene.ask("POST", `mail/${String(finish[1])}/renew`, { ttl: "1h" });
@@ -67,7 +66,7 @@ testBothWays("a lost job concerns no other one, also in a repeated request", asy
   assert.equal(await scene.count("mail"), [1, 3]);
 });
 
-testBothWays(
+testScene(
   "a lost job does not change the order in which the next ones are taken",
   async (scene) => {
     await addAll(scene, numbers(20));
@@ -78,7 +77,7 @@ testBothWays(
   },
 );
 
-testBothWays(
+testScene(
   "a request does not take a job that it finishes, although its lease has ended",
   async (scene) => {
     await addAll(scene, ["one"]);
@@ -88,19 +87,19 @@ testBothWays(
   },
 );
 
-testBothWays("batches that are asked for together get different jobs", async (scene) => {
+testScene("batches that are asked for together get different jobs", async (scene) => {
   await addAll(scene, numbers(50));
   const answers = await Promise.all(numbers(5).map(() => next(scene, { take: 10 })));
   assert.is(new Set(answers.flatMap(({ jobs }) => fieldOf(jobs, "value"))).size, 50);
 });
 
-testBothWays("a batch takes only as many large values as fit into its answer", async (scene) => {
+testScene("a batch takes only as many large values as fit into its answer", async (scene) => {
   for (const bytes of [1 << 20, 500_000, 500_000, 500_000])
     await addAll(scene, ["x".repeat(bytes)]);
   for (const count of [1, 2, 1]) assert.is((await next(scene, { take: 10 })).jobs.length, count);
 });
 
-testBothWays("a batch ends jobs without a try or a value, and skips other keys", async (scene) => {
+testScene("a batch ends jobs without a try or a value, and skips other keys", async (scene) => {
   await addAll(scene, ["used up"], { retry: [] });
   await next(scene, { take: 1, ttl: "1s" });
   await scene.run(1_100);
@@ -113,7 +112,7 @@ testBothWays("a batch ends jobs without a try or a value, and skips other keys",
   assert.not.ok(scene.store.rows.has("mail/due/00000000000001-a"));
 });
 
-testBothWays(
+testScene(
   "jobs that are given back together are first again, in their order and with their tries",
   async (scene) => {
     for (const delay of ["300ms", "200ms", "100ms", "400ms"])
@@ -158,7 +157,7 @@ test("a wrong batch changes nothing, and its error says what would be right", as
   assert.is(scene.store.writes, 0);
 });
 
-testBothWays("a token needs the right to write the keys of the queue", async (scene) => {
+testScene("a token needs the right to write the keys of the queue", async (scene) => {
   const tokens = await addAll(scene, ["a", "b"]);
   const bodies = [
     ["add", { jobs: [{ value: "c" }] }],
@@ -188,36 +187,41 @@ test("a step lists nothing, and needs one write although a job is lost", async (
   assert.equal([finished, fieldOf(jobs, "value"), scene.store.writes], [[false], ["0", "1"], 2]);
 });
 
-test("a step leaves the same rows and the same response as a listing and a transaction", async () => {
-  const after = async (hasJobSteps: boolean) => {
-    const scene = new JobScene(hasJobSteps ? [] : withoutSteps);
-    const states = ['{"attempt":1,"retryMs":[5],"keysIfFailed":["mail/x"]}', "{", '{"attempt":4}'];
-    for (const [at, state] of states.entries()) {
-      await scene.store.put(`mail/due/0000000000000${at}-${9 - at}`, Buffer.from(state));
-      await scene.store.put(`mail/job/${9 - at}`, Buffer.from([at]));
-    }
-    const answer = await next(scene, { finish: ["00000000000002-7"], take: 3 });
-    return [answer, [...scene.store.rows.values()].filter(({ key }) => !isHidden(key))];
-  };
-  assert.equal(await after(true), await after(false));
+testScene("a repeated request gets the same jobs", async (scene) => {
+  await addAll(scene, numbers(6));
+  const finish = [...fieldOf((await next(scene, { take: 1 })).jobs, "token"), "00000000000001-a"];
+  const ask = () => next(scene, { finish, take: 2 }, { "idempotency-key": "a" });
+  const first = await ask();
+  assert.equal([first.finished, first.jobs.length], [[true, false], 2]);
+  assert.equal([await ask(), await scene.count("mail")], [first, [3, 2]]);
 });
 
-for (const hasJobSteps of [false, true]) {
-  const when = hasJobSteps ? "a node that does not know of the feature yet" : "the feature is new";
-  test(`a repeated request gets the same jobs with ${when}`, async () => {
-    const scene = new JobScene(hasJobSteps ? [] : withoutSteps);
-    await addAll(scene, numbers(6));
-    const finish = [...fieldOf((await next(scene, { take: 1 })).jobs, "token"), "00000000000001-a"];
-    const ask = () => next(scene, { finish, take: 2 }, { "idempotency-key": "a" });
-    const first = await ask();
-    if (hasJobSteps) scene.overlook(withoutSteps);
-    else scene.store.upgrade();
-    assert.equal([first.finished, first.jobs.length], [[true, false], 2]);
-    assert.equal([await ask(), await scene.count("mail")], [first, [3, 2]]);
-  });
-}
+testScene(
+  "a stored result of plain operations gives no jobs, and takes no further ones",
+  async (scene) => {
+    const [done = "", taken = ""] = await addAll(scene, numbers(3));
+    const [token, value] = [
+      tokenAt(taken, scene.store.timeMs + 1_000),
+      Buffer.from('{"attempt":1}'),
+    ];
+    const removed = [dueKey("mail", done), valueKeyOfJob("mail", done), dueKey("mail", taken)];
+    scene.writeNextAs([
+      ...removed.map((key) => ({ op: "delete", key }) as const),
+      { op: "put", key: dueKey("mail", token), value, contentType: null },
+      { op: "get", key: dueKey("mail", token) },
+    ]);
+    const ask = () => next(scene, { finish: [done], take: 1 }, { "idempotency-key": "a" });
+    await ask();
+    assert.equal(
+      [await ask(), await scene.count("mail")],
+      [{ finished: [true], jobs: [] }, [1, 1]],
+    );
+    await scene.run(1_000);
+    assert.equal(fieldOf(await scene.drain("mail"), "value"), ["2", "1"]);
+  },
+);
 
-testBothWays("a repeated request leaves out a job that another taker has by now", async (scene) => {
+testScene("a repeated request leaves out a job that another taker has by now", async (scene) => {
   await addAll(scene, numbers(2));
   const ask = () => next(scene, { take: 2, ttl: "1s" }, { "idempotency-key": "a" });
   await ask();
@@ -236,7 +240,7 @@ test("a job whose state would exceed the size of a value fails, and holds up no 
   assert.equal(await scene.count("mail%2Ffailed"), [1, 0]);
 });
 
-testBothWays(
+testScene(
   "taking needs the right to read the values, and finishing to write them",
   async (scene) => {
     const [first, , ...finish] = await addAll(scene, numbers(3));
@@ -254,12 +258,10 @@ testBothWays(
   },
 );
 
-test("while the cluster has older nodes, a chain is rejected, also an empty one", async () => {
-  const scene = new JobScene(withoutSteps);
-  for (const jobs of [[], [{ value: "a" }]]) {
-    const { status, json } = await scene.ask("POST", "mail/add?revisions=own", { jobs });
-    assert.equal([status, json["outcome"], scene.store.writes], [501, "not_applied", 0]);
-  }
+test("an empty chain is accepted", async () => {
+  const scene = new JobScene();
+  const { status, json } = await scene.ask("POST", "mail/add?revisions=own", { jobs: [] });
+  assert.equal([status, json["results"]], [201, []]);
 });
 
 test("a chain needs the same rights as a single job", async () => {

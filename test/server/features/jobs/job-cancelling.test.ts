@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { JobScene, withoutTurns } from "./job-scene.ts";
+import { JobScene } from "./job-scene.ts";
 
 const moves = [
   ["renew", { ttl: "1h" }],
@@ -30,26 +30,13 @@ for (const [action, body] of moves) {
   });
 }
 
-test("`idUntil` and `running` wait for the feature", async () => {
-  const scene = new JobScene(withoutTurns);
-  const job = { value: "", id: "a", idUntil: "ended" };
-  const responses = [
-    await scene.ask("POST", "q", job),
-    await scene.ask("POST", "/v1/txn", { then: [{ op: "addJob", queue: "q", ...job }] }),
-    await scene.ask("DELETE", "q/job?id=a&running=true"),
-  ];
-  for (const { status } of responses) assert.is(status, 409);
+test("a take keeps the detail of an error", async () => {
+  const scene = new JobScene();
+  await scene.add("q", "", { id: "a" });
+  const token = String((await scene.take("q"))?.["token"]);
+  await scene.ok("POST", `q/${token}/back`, { delay: 0, error: "e", errorDetail: "d" });
+  await scene.take("q");
+  assert.is((await scene.job("q", "a"))?.["errorDetail"], "d");
 });
-
-for (const isKnown of [false, true]) {
-  test(`a take ${isKnown ? "keeps the detail of an error" : "drops a detail, as 1.1.0 does"}`, async () => {
-    const scene = new JobScene(isKnown ? [] : withoutTurns);
-    await scene.add("q", "", { id: "a" });
-    const token = String((await scene.take("q"))?.["token"]);
-    await scene.ok("POST", `q/${token}/back`, { delay: 0, error: "e", errorDetail: "d" });
-    await scene.take("q");
-    assert.is((await scene.job("q", "a"))?.["errorDetail"], isKnown ? "d" : undefined);
-  });
-}
 
 test.run();

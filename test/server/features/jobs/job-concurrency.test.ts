@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { JobScene, type JobJson, withoutTurns } from "./job-scene.ts";
+import { JobScene, type JobJson } from "./job-scene.ts";
 
 async function sceneWith(max: number | null, scene = new JobScene()): Promise<JobScene> {
   for (let at = 0; at < 6; at++) await scene.add("q", `${at}`, { priority: at % 2 });
@@ -102,16 +102,6 @@ test("a wrong limit is rejected by name", async () => {
     const { status, json } = await scene.ask("PUT", "q/concurrency", { max });
     assert.equal([max, status, json["field"]], [max, 400, "max"]);
   }
-});
-
-test("without the feature, the limit is rejected, and its row has no effect", async () => {
-  const scene = await sceneWith(null, new JobScene(withoutTurns));
-  const limited = new JobScene();
-  await limited.ok("PUT", "q/concurrency", { max: 1 });
-  for (const { key, value } of limited.store.rows.values()) scene.store.set(key, value);
-  assert.is((await scene.ask("PUT", "q/concurrency", { max: 1 })).status, 409);
-  assert.is((await next(scene)).length, 6);
-  assert.not.ok([...scene.store.rows.keys()].some((key) => key.startsWith("\0taken/")));
 });
 
 test.run();

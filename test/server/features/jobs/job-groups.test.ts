@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { JobScene, withoutGroups, type JobJson } from "./job-scene.ts";
+import { JobScene, type JobJson } from "./job-scene.ts";
 
 const inOrder = { group: "customer/7", groupMax: 1 };
 
@@ -53,29 +53,6 @@ test("a group is rejected beside an option that gives its job another place", as
   assert.is((await scene.ask("PUT", "q/schedule?name=s", schedule)).json["field"], "group");
   assert.equal(await scene.count("q"), [0, 0]);
   await scene.add("q", "v", { group: "g", priority: 0, delay: 0, groupMax: 10_000 });
-});
-
-test("without the feature, no request with a group or its token reaches the log", async () => {
-  const { tokens } = await sceneWith(["a"]);
-  const [token = ""] = tokens;
-  const scene = new JobScene(withoutGroups);
-  const job = { value: "v", ...inOrder };
-  for (const [method, path, body] of [
-    ["POST", "q", job],
-    ["POST", "q/add", { jobs: [{ value: "plain" }, job] }],
-    ["POST", "q/add?revisions=own", { jobs: [{ value: "plain" }, job] }],
-    ["POST", "/v1/txn", { then: [], else: [{ op: "addJob", queue: "q", ...job }] }],
-    ["POST", "/v1/txn", { then: [{ op: "finishJob", queue: "q", token }] }],
-    ["POST", "q/next", { finish: [token] }],
-    ["DELETE", `q/${token}`, undefined],
-  ] as const) {
-    const { status, json } = await scene.ask(method, path, body);
-    assert.equal([status, json["outcome"], json["field"]], [409, "not_applied", "group"], path);
-  }
-  assert.equal(
-    [...scene.store.rows.keys()].filter((key) => key.startsWith("q/")),
-    [],
-  );
 });
 
 test("a job keeps its place across a retry and a lost lease, and a failed job lets the next one start", async () => {

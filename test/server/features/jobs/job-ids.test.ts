@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { JobScene, testBothWays, type JobJson, withoutOptions, withoutSteps } from "./job-scene.ts";
+import { JobScene, testScene, type JobJson } from "./job-scene.ts";
 
 const pathOf = (job: JobJson | null, queue = "q"): string => `${queue}/${String(job?.["token"])}`;
 const pick = (json: JobJson | null, ...names: string[]) => names.map((name) => json?.[name]);
@@ -77,7 +77,7 @@ test("a taken id skips one job of a batch or a transaction, and a retry gets the
   assert.equal(await scene.count("q"), [4, 0]);
 });
 
-testBothWays(
+testScene(
   "a job is found by its id in each state, and only a job without a taker is cancelled",
   async (scene) => {
     const id = String(
@@ -102,9 +102,9 @@ testBothWays(
 );
 
 test("a job from before the index is found, and a value without a state is no job", async () => {
-  const scene = new JobScene(withoutSteps);
+  const scene = new JobScene();
   const { id } = await scene.ok("POST", "q", { value: "old" });
-  scene.store.upgrade();
+  scene.dropIndex();
   await scene.store.put("q/job/stray", new Uint8Array());
   assert.equal(
     [(await scene.job("q", String(id)))?.["value"], await scene.job("q", "stray")],
@@ -113,10 +113,10 @@ test("a job from before the index is found, and a value without a state is no jo
 });
 
 test("a job that was taken before the index counts as taken", async () => {
-  const scene = new JobScene(withoutSteps);
+  const scene = new JobScene();
   await scene.add("q", "v");
   await scene.take("q");
-  scene.store.upgrade();
+  scene.dropIndex();
   assert.equal(pick(await scene.ok("GET", "q/status"), "taken", "delayed"), [1, 0]);
 });
 
@@ -128,7 +128,7 @@ test("a lookup lists no keys, however often the job has moved", async () => {
   assert.equal(pick(await scene.job("q", "a"), "state", "priority"), ["taken", 3]);
 });
 
-testBothWays(
+testScene(
   "a failed job keeps its attempts and the first kilobyte of its last error",
   async (scene) => {
     const id = String((await scene.ok("POST", "q", { value: "v", retry: [0] }))["id"]);
@@ -259,24 +259,6 @@ test("a wrong option is rejected by name", async () => {
   assert.equal([both.status, both.json["field"], scene.store.writes], [400, "at", 0]);
 });
 
-test("nothing that older members cannot read gets into the log", async () => {
-  const scene = new JobScene(withoutOptions);
-  const token = "_r099.00000000000001-a";
-  const requests = [
-    ["POST", "q", { value: "v", id: "a" }],
-    ["POST", "q/add", { jobs: [{ value: "v", priority: 1 }] }],
-    ["POST", "q/next", { finish: [token] }],
-    ["POST", "/v1/txn", { else: [{ op: "finishJob", queue: "q", token }] }],
-    ["POST", "/v1/txn", { then: [{ op: "addJob", queue: "q", value: "v", keepResult: 1 }] }],
-    ["POST", "q/pause"],
-    ["PUT", "q/limit", { max: 1, per: 1 }],
-    ["PUT", "q/schedule?name=a", { every: 1, value: "v" }],
-  ] as const;
-  for (const [method, path, body] of requests)
-    assert.is((await scene.ask(method, path, body)).status, 409, path);
-  assert.is(scene.store.writes, 0);
-});
-
 test("a value without a state is no job, even if the queue of failed jobs has the id", async () => {
   const scene = new JobScene();
   await isAdded(scene, "a");
@@ -284,20 +266,6 @@ test("a value without a state is no job, even if the queue of failed jobs has th
   await scene.ok("POST", "/v1/txn", { then: [{ op: "put", key: "q/job/a", value: "stray" }] });
   scene.limitReads(100);
   assert.is(await scene.job("q", "a"), null);
-});
-
-test("a node that cannot find out whether jobs have options finishes no job", async () => {
-  const scene = new JobScene();
-  await scene.add("mail", "one", { id: "one" });
-  const token = String((await scene.take("mail"))?.["token"]);
-  const failure = { ok: false, code: "no_leader", detail: "no leader", outcome: "not_applied" };
-  Object.defineProperties(scene.store, {
-    hasJobSteps: { value: false },
-    hasJobOptions: { value: false },
-    jobOptionsObstacle: { value: async () => failure },
-  });
-  assert.is((await scene.ask("DELETE", `mail/${token}`)).status, 503);
-  assert.is((await scene.ask("POST", "mail/next", { finish: [token], take: 0 })).status, 503);
 });
 
 test.run();

@@ -9,12 +9,12 @@ import { bodyBytesMax } from "../../../../server/app/app.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
 import { TestStore } from "../../test-store.ts";
 import { appOf } from "../../raw-http.ts";
-import { JobScene, testBothWays, type JobJson } from "./job-scene.ts";
+import { JobScene, testScene, type JobJson } from "./job-scene.ts";
 
 const valueOf = (job: JobJson | null): unknown => job?.["value"];
 const tokenOf = (job: JobJson | null): string => String(job?.["token"]);
 
-testBothWays(
+testScene(
   "jobs are taken once, in the order in which they were added, and are gone when they are finished",
   async (scene) => {
     for (const value of ["one", "two", "three"]) await scene.add("mail", value);
@@ -32,7 +32,7 @@ testBothWays(
   },
 );
 
-testBothWays("the row of a job tells whether a taker has it", async (scene) => {
+testScene("the row of a job tells whether a taker has it", async (scene) => {
   const isTaken = (): boolean =>
     [...scene.store.rows.values()].some(({ value }) =>
       Buffer.from(value).includes('"isTaken":true'),
@@ -90,13 +90,47 @@ test("a pause that is neither a text nor a number is refused", async () => {
   assert.equal([status, json["field"]], [400, "retry"]);
 });
 
-testBothWays("takers that ask together get different jobs", async (scene) => {
+testScene("takers that ask together get different jobs", async (scene) => {
   for (let at = 0; at < 20; at++) await scene.add("mail", `${at}`);
   const jobs = await Promise.all(Array.from({ length: 20 }, () => scene.take("mail")));
   assert.is(new Set(jobs.map(valueOf)).size, 20);
 });
 
-testBothWays("a job with a delay is due after it", async (scene) => {
+for (const options of [{}, { priority: 3 }]) {
+  testScene(
+    `one job with ${JSON.stringify(options)} wakes one taker, and the others get the next jobs`,
+    async (scene) => {
+      const got: unknown[] = [];
+      for (let at = 0; at < 100; at++)
+        void scene.take("mail", { wait: "10s" }).then((job) => got.push(valueOf(job)));
+      await scene.run(100);
+      await scene.add("mail", "first", options);
+      await scene.run(100);
+      assert.equal([got, scene.store.writes], [["first"], 2]);
+      const jobs = Array.from({ length: 99 }, (_, at) => ({ value: `${at}`, ...options }));
+      await scene.ok("POST", "mail/add", { jobs });
+      await scene.run(100);
+      assert.equal([new Set(got).size, scene.store.writes], [100, 102]);
+    },
+  );
+}
+
+testScene("a take that has its job keeps no other taker from a new job", async (scene) => {
+  const { store } = scene;
+  const getMany = store.getMany.bind(store);
+  const held = Promise.withResolvers<void>();
+  store.getMany = (...read) => held.promise.then(() => getMany(...read));
+  await scene.add("mail", "one");
+  const first = scene.take("mail");
+  await scene.run(50);
+  await scene.add("mail", "two");
+  const second = scene.take("mail");
+  await scene.run(50);
+  held.resolve();
+  assert.equal([await first, await second].map(valueOf), ["one", "two"]);
+});
+
+testScene("a job with a delay is due after it", async (scene) => {
   await scene.add("mail", "later", { delay: "10s" });
   const taking = scene.take("mail", { wait: "60s" });
   let taken: JobJson | null | undefined;
@@ -107,7 +141,7 @@ testBothWays("a job with a delay is due after it", async (scene) => {
   assert.is(valueOf(taken ?? null), "later");
 });
 
-testBothWays(
+testScene(
   "a job whose taker dies goes to another one, and the first one can no longer finish it",
   async (scene) => {
     await scene.add("mail", "hello");
@@ -127,7 +161,7 @@ testBothWays(
   },
 );
 
-testBothWays("a renewed lease keeps the job, under a new token", async (scene) => {
+testScene("a renewed lease keeps the job, under a new token", async (scene) => {
   await scene.add("mail", "hello");
   let token = tokenOf(await scene.take("mail", { ttl: "5s" }));
   for (let times = 0; times < 4; times++) {
@@ -141,7 +175,7 @@ testBothWays("a renewed lease keeps the job, under a new token", async (scene) =
   assert.is((await scene.ask("DELETE", `mail/${token}`)).status, 200);
 });
 
-testBothWays("a job that is given back returns after its pauses, and then fails", async (scene) => {
+testScene("a job that is given back returns after its pauses, and then fails", async (scene) => {
   await scene.add("mail", "hello", { retry: ["2s", "4s"] });
   for (const pauseMs of [2_000, 4_000]) {
     const { json } = await scene.ask("POST", `mail/${tokenOf(await scene.take("mail"))}/back`);
@@ -168,21 +202,18 @@ testBothWays("a job that is given back returns after its pauses, and then fails"
   }
 });
 
-testBothWays(
-  "a job that was not tried is the first again, and keeps its only try",
-  async (scene) => {
-    for (const value of ["one", "two"]) await scene.add("mail", value, { retry: [] });
-    await scene.run(100);
-    for (let times = 0; times < 3; times++) {
-      const job = await scene.take("mail");
-      assert.equal([valueOf(job), job?.["attempt"]], ["one", 1]);
-      await scene.ask("POST", `mail/${tokenOf(job)}/back`, { tried: false });
-    }
-    assert.equal(await scene.count("mail"), [2, 0]);
-  },
-);
+testScene("a job that was not tried is the first again, and keeps its only try", async (scene) => {
+  for (const value of ["one", "two"]) await scene.add("mail", value, { retry: [] });
+  await scene.run(100);
+  for (let times = 0; times < 3; times++) {
+    const job = await scene.take("mail");
+    assert.equal([valueOf(job), job?.["attempt"]], ["one", 1]);
+    await scene.ask("POST", `mail/${tokenOf(job)}/back`, { tried: false });
+  }
+  assert.equal(await scene.count("mail"), [2, 0]);
+});
 
-testBothWays("a client can wait until a job is due without taking it", async (scene) => {
+testScene("a client can wait until a job is due without taking it", async (scene) => {
   await scene.add("mail", "later", { delay: "1s" });
   const waits = ["", "?wait=500ms", "?wait=1m"].map((query) =>
     scene.ask("GET", `mail/due${query}`),
@@ -193,7 +224,7 @@ testBothWays("a client can wait until a job is due without taking it", async (sc
   assert.equal(await scene.count("mail"), [1, 0]);
 });
 
-testBothWays("a delay, a pause or a wait may be zero in any unit, or negative", async (scene) => {
+testScene("a delay, a pause or a wait may be zero in any unit, or negative", async (scene) => {
   for (const zero of [0, "0", "0s", "0ms", -5, "-5s"]) {
     await scene.add("mail", "hello", { delay: zero, retry: [zero, "1h"] });
     for (const body of [{}, { delay: zero }]) {
@@ -211,7 +242,7 @@ testBothWays("a delay, a pause or a wait may be zero in any unit, or negative", 
   assert.match(String(json["detail"]), "0 or a duration of at most 3650d");
 });
 
-testBothWays(
+testScene(
   "the value of a job that nobody finishes goes to the keys that it names",
   async (scene) => {
     const keysIfFailed = ["mail/lost/1", "mail/lost/2"];
@@ -229,7 +260,7 @@ testBothWays(
   },
 );
 
-testBothWays(
+testScene(
   "a repeated request gets the answer of the first one, and moves nothing",
   async (scene) => {
     const once = (name: string): JobJson => ({ "idempotency-key": name });
@@ -249,27 +280,24 @@ testBothWays(
   },
 );
 
-testBothWays(
-  "a client that disconnects while it gets a job does not delay it",
-  async ({ store }) => {
-    const gone = new AbortController();
-    const random = { bytes: (n: number) => new Uint8Array(n) };
-    const queues = new JobQueues(store, { replica: store, wallMs: () => 0, random });
-    const job = { value: new Uint8Array(1), contentType: null, delayMs: 0 };
-    await queues.add("mail", [{ ...job, retryMs: [], keysIfFailed: [] }], {});
-    const transact = store.transact.bind(store);
-    store.transact = async (transaction, more) => {
-      gone.abort();
-      return transact(transaction, more);
-    };
-    const lost = await queues.take("mail", { leaseMs: 60_000, waitMs: 0, gone: gone.signal });
-    assert.equal(lost, { ok: true, job: null });
-    store.timeMs++;
-    const { signal } = new AbortController();
-    const found = await queues.take("mail", { leaseMs: 60_000, waitMs: 0, gone: signal });
-    assert.is(found.ok && found.job?.attempt, 1);
-  },
-);
+testScene("a client that disconnects while it gets a job does not delay it", async ({ store }) => {
+  const gone = new AbortController();
+  const random = { bytes: (n: number) => new Uint8Array(n) };
+  const queues = new JobQueues(store, { replica: store, wallMs: () => 0, random });
+  const job = { value: new Uint8Array(1), contentType: null, delayMs: 0 };
+  await queues.add("mail", [{ ...job, retryMs: [], keysIfFailed: [] }], {});
+  const transact = store.transact.bind(store);
+  store.transact = async (transaction, more) => {
+    gone.abort();
+    return transact(transaction, more);
+  };
+  const lost = await queues.take("mail", { leaseMs: 60_000, waitMs: 0, gone: gone.signal });
+  assert.equal(lost, { ok: true, job: null });
+  store.timeMs++;
+  const { signal } = new AbortController();
+  const found = await queues.take("mail", { leaseMs: 60_000, waitMs: 0, gone: signal });
+  assert.is(found.ok && found.job?.attempt, 1);
+});
 
 test("a node that is behind learns the time before it says when a job is due", async () => {
   const { store } = new JobScene();
@@ -362,7 +390,7 @@ test("wrong requests are rejected, and say what would be right", async () => {
   assert.is(scene.store.rows.size, 0);
 });
 
-testBothWays("a token needs the right to write the keys of the queue", async (scene) => {
+testScene("a token needs the right to write the keys of the queue", async (scene) => {
   const headersOf = async (rights: Rights): Promise<JobJson> => {
     const made = await scene.store.tokens.create({ name: "a", rights });
     assert.ok(made.ok && made.text !== null);
@@ -379,7 +407,7 @@ testBothWays("a token needs the right to write the keys of the queue", async (sc
   assert.is(valueOf(json["job"] as JobJson), "a");
 });
 
-testBothWays("a program cannot make a taker with more rights write other keys", async (scene) => {
+testScene("a program cannot make a taker with more rights write other keys", async (scene) => {
   const state = JSON.stringify({ attempt: 1, retryMs: [], keysIfFailed: ["bill/7"] });
   await scene.store.put("mail/due/00000000000001-a", new TextEncoder().encode(state));
   await scene.store.put("mail/job/a", new Uint8Array(1));
@@ -388,7 +416,7 @@ testBothWays("a program cannot make a taker with more rights write other keys", 
   assert.equal(await scene.count("mail%2Ffailed"), [1, 0]);
 });
 
-testBothWays("other keys below the name of a queue are no jobs", async (scene) => {
+testScene("other keys below the name of a queue are no jobs", async (scene) => {
   for (const key of ["mail/due/x", "mail/due/00000000000001-a", "mail/job/b"]) {
     await scene.store.put(key, new TextEncoder().encode("{"));
   }

@@ -1,9 +1,9 @@
-/** The rows of a job, beside replicas of older versions and beside other writers. */
+/** The rows of a job, beside other writers. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { dueKey, jobToken, jobValueKey } from "../../../../server/state/commands/job-rows.ts";
-import { JobScene, type JobJson, withoutOptions } from "./job-scene.ts";
+import { JobScene, type JobJson } from "./job-scene.ts";
 
 async function takeAndFail(scene: JobScene): Promise<JobJson> {
   const job = await scene.take("q");
@@ -14,16 +14,6 @@ async function listed(scene: JobScene, state: string): Promise<unknown[]> {
   const { jobs } = await scene.ok("GET", `q/list?state=${state}`);
   return (jobs as JobJson[]).map((job) => job["value"]);
 }
-
-test("beside members of 1.0.0, a take drops the error of a job, because their replicas do", async () => {
-  const scene = new JobScene(withoutOptions);
-  const storedState = (job: JobJson | null): string =>
-    new TextDecoder().decode(scene.store.rows.get(dueKey("q", String(job?.["token"])))?.value);
-  await scene.add("q", "v", { retry: [0] });
-  const back = await takeAndFail(scene);
-  assert.match(storedState(back), "boom");
-  assert.is(storedState(await scene.take("q")), '{"attempt":2,"retryMs":[0],"isTaken":true}');
-});
 
 test("a retry does not overwrite a job that gets the same id just before its write", async () => {
   for (const selection of [{ id: "a" }, {}]) {

@@ -2,27 +2,17 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { Feature } from "../../../../server/state/keys/known-features.ts";
+import type { TransactionOperation } from "../../../../server/state/commands/transaction.ts";
+import { jobIndexPrefix } from "../../../../server/state/jobs/job-index.ts";
 import { TestStore } from "../../test-store.ts";
 import { appOf } from "../../raw-http.ts";
 import { TestTime } from "../../../test-time.ts";
 
 export type JobJson = Record<string, unknown>;
 
-/** The features that a cluster lacks while a member does not know the first of them. */
-export const withoutGroups: readonly Feature[] = [
-  "job-groups",
-  "step-records",
-  "late-child-results",
-];
-export const withoutTurns: readonly Feature[] = ["job-turns", ...withoutGroups];
-export const withoutOptions: readonly Feature[] = ["job-options", ...withoutTurns];
-export const withoutSteps: readonly Feature[] = ["job-steps", ...withoutOptions];
-
-/** Adds a test with the feature `job-steps`, and a test without it. */
-export function testBothWays(name: string, run: (scene: JobScene) => Promise<void>): void {
+/** Adds a test that gets a new scene. */
+export function testScene(name: string, run: (scene: JobScene) => Promise<void>): void {
   test(name, () => run(new JobScene()));
-  test(`without job steps: ${name}`, () => run(new JobScene(withoutSteps)));
 }
 
 /** A store whose time goes on only when the test says so. */
@@ -31,8 +21,8 @@ export class JobScene {
   readonly #time = new TestTime();
   readonly #app: ReturnType<typeof appOf>;
 
-  constructor(lacks: readonly Feature[] = []) {
-    this.store = new TestStore({ timers: this.#time.clock(), lacks });
+  constructor() {
+    this.store = new TestStore({ timers: this.#time.clock() });
     this.store.timeMs = 1_000_000;
     this.#app = appOf(this.store);
   }
@@ -41,16 +31,21 @@ export class JobScene {
     return this.store.clock.wallMs();
   }
 
-  /** From now on, the routes act as on a node that has not applied the entry with these features yet. */
-  overlook(features: readonly Feature[]): void {
-    const flags = {
-      hasJobSteps: "job-steps",
-      hasLateChildResults: "late-child-results",
-      hasJobOptions: "job-options",
-      hasJobTurns: "job-turns",
-    } as const;
-    for (const [name, feature] of Object.entries(flags))
-      if (features.includes(feature)) Object.defineProperty(this.store, name, { value: false });
+  /** Leaves the jobs as they were stored before they had an index. */
+  dropIndex(): void {
+    const keys = () => [...this.store.rows.keys()].filter((key) => key.startsWith(jobIndexPrefix));
+    for (const key of keys()) this.store.dropRow(key);
+    assert.equal(keys(), []);
+  }
+
+  /** The next transaction gets other operations, which an earlier release has written for the same request. */
+  writeNextAs(then: readonly TransactionOperation[]): void {
+    const { store } = this;
+    const transact = store.transact.bind(store);
+    store.transact = (transaction, options) => {
+      store.transact = transact;
+      return transact({ ...transaction, then }, options);
+    };
   }
 
   /** Sets the wall clock, and leaves the clock of the log. */

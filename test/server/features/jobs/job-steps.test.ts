@@ -4,8 +4,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { JobScene } from "./job-scene.ts";
 
-async function takenScene(lacks: ConstructorParameters<typeof JobScene>[0] = []) {
-  const scene = new JobScene(lacks);
+async function takenScene() {
+  const scene = new JobScene();
   await scene.add("q", "v", { id: "j" });
   const token = String((await scene.take("q"))?.["token"]);
   const step = { op: "putStep", queue: "q", token, kind: "step", name: "a" };
@@ -68,19 +68,6 @@ test("a repeated signal keeps its result, also after its job has ended", async (
   assert.equal([first.json["first"], (await send("two")).json["first"]], [true, false]);
   await scene.ok("DELETE", `q/${token}`);
   assert.equal([await send("one"), (await send("three")).status], [first, 404]);
-});
-
-test("without the feature, no request about steps reaches the log", async () => {
-  const { scene, token, step } = await takenScene(["step-records"]);
-  const { writes } = scene.store;
-  for (const [method, path, body] of [
-    ["POST", "/v1/txn", { then: [incr, step] }],
-    ["POST", "q/signal", { id: "j", name: "go" }],
-    ["POST", `q/${token}/suspend`, { wakeAt: 1 }],
-    ["GET", "q/steps?id=j"],
-  ] as const)
-    assert.is((await scene.ask(method, path, body)).status, 409, path);
-  assert.is(scene.store.writes, writes);
 });
 
 test.run();

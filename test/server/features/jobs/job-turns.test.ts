@@ -3,19 +3,29 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { idInToken } from "../../../../client/jobs/job-port.ts";
-import { partsOfToken, tokenOf, turnMax } from "../../../../server/state/commands/job-rows.ts";
-import { indexKeyOf } from "../../../../server/state/jobs/job-index.ts";
-import { JobScene, withoutTurns } from "./job-scene.ts";
+import {
+  partsOfToken,
+  rowsOfJob,
+  tokenOf,
+  turnMax,
+} from "../../../../server/state/commands/job-rows.ts";
+import { JobScene, type JobJson } from "./job-scene.ts";
 
 const valuesIn = async (scene: JobScene) => (await scene.drain("q")).map((job) => job["value"]);
 const addJob = (value: string, more = {}) => ({ op: "addJob", queue: "q", value, ...more });
 
 for (const timing of [{}, { delay: "1s" }, { priority: -3 }, { at: "2030-01-01T00:00Z" }]) {
   test(`jobs with ${JSON.stringify(timing)} keep their order, after the jobs of an older version`, async () => {
-    const scene = new JobScene(withoutTurns);
+    const scene = new JobScene();
     const job = (value: string) => ({ value, ...timing, ...(value !== "plain" && { id: value }) });
+    // Without `placing`, the state machine stores the token as it is.
+    const transact = scene.store.transact.bind(scene.store);
+    scene.store.transact = ({ then, ...rest }, options) => {
+      scene.store.transact = transact;
+      const unplaced = then.map((each) => ({ ...each, placing: undefined }) as never);
+      return transact({ ...rest, then: unplaced }, options);
+    };
     await scene.ok("POST", "q", job("stored"));
-    scene.store.upgrade();
     const inTransaction = ["create-41", "charge-41", "plain", "ship-41"];
     const inBatch = Array.from({ length: 30 }, (_, at) => (at % 4 ? `order:${at}` : "plain"));
     await scene.ok("POST", "/v1/txn", { then: inTransaction.map((id) => addJob(id, job(id))) });
@@ -44,33 +54,32 @@ test("a job with a turn is found, counted and cancelled", async () => {
   assert.equal(await valuesIn(scene), ["c"]);
 });
 
-for (const hadTurns of [false, true]) {
-  test(`a request counts once if only its ${hadTurns ? "first" : "second"} try has the feature`, async () => {
-    const scene = new JobScene(hadTurns ? [] : withoutTurns);
-    const then = [addJob("c"), { op: "incr", key: "n" }, addJob("d", { id: "d" })];
-    const send = async () => [
-      await scene.ok(
-        "POST",
-        "q/add",
-        { jobs: [{ value: "a" }, { value: "b" }] },
-        { "idempotency-key": "a" },
-      ),
-      await scene.ok("POST", "/v1/txn", { then }, { "idempotency-key": "b" }),
-    ];
-    const first = await send();
-    if (hadTurns) scene.overlook(withoutTurns);
-    else scene.store.upgrade();
-    assert.equal(await send(), first);
-    assert.equal(await valuesIn(scene), ["a", "b", "c", "d"]);
-  });
+/** The two puts with which a job without options was added before the feature `job-turns`. */
+function putsOf(token: string, text: string) {
+  const job = { state: { attempt: 0 }, value: new TextEncoder().encode(text), contentType: null };
+  return rowsOfJob("q", token, job).map((row) => ({ op: "put", ...row }) as const);
 }
 
-test("without the feature, a key with a turn is no job, as for older members", async () => {
-  const scene = new JobScene(withoutTurns);
-  for (const key of ["q/job/a", "q/due/00000000000001.00000000000001-a"])
-    await scene.store.put(key, new Uint8Array());
-  assert.not(scene.store.rows.has(indexKeyOf("q", "a")));
-  assert.equal((await scene.ok("POST", "q/next", { take: 1 }))["jobs"], []);
+test("a repeated batch gets its tokens from a stored result of puts", async () => {
+  const scene = new JobScene();
+  const tokens = ["00000001000000-x", "00000001000000-x01"] as const;
+  const first = { op: "get", key: `q/due/${tokens[0]}` } as const;
+  scene.writeNextAs([...putsOf(tokens[0], "a"), ...putsOf(tokens[1], "b"), first]);
+  const jobs = [{ value: "a" }, { value: "b" }];
+  const send = () => scene.ok("POST", "q/add", { jobs }, { "idempotency-key": "a" });
+  await send();
+  assert.equal([(await send())["tokens"], await valuesIn(scene)], [tokens, ["a", "b"]]);
+});
+
+test("a repeated transaction gets one result for a job that was two puts", async () => {
+  const scene = new JobScene();
+  const incr = { op: "incr", key: "n", by: 1n, min: null, max: null } as const;
+  scene.writeNextAs([...putsOf("00000001000000-x", "a"), incr]);
+  const then = [addJob("a"), { op: "incr", key: "n" }];
+  const send = () => scene.ok("POST", "/v1/txn", { then }, { "idempotency-key": "a" });
+  await send();
+  const results = (await send())["results"] as JobJson[];
+  assert.equal([results.map(({ value }) => value), await valuesIn(scene)], [[undefined, 1], ["a"]]);
 });
 
 test("the keys of a program give no job an invalid token", async () => {

@@ -13,7 +13,7 @@ import {
 } from "../../../../server/features/jobs/queue-monitor.ts";
 import { dueKey, jobToken } from "../../../../server/state/commands/job-rows.ts";
 import { TestTime } from "../../../test-time.ts";
-import { JobScene, withoutSteps } from "./job-scene.ts";
+import { JobScene } from "./job-scene.ts";
 
 class Monitored extends JobScene {
   readonly time = new TestTime();
@@ -165,10 +165,10 @@ test("queues above the limit are summed, with their failed jobs and the age of t
 });
 
 test("a queue without rows in the index is shown after a request has named it", async () => {
-  const scene = new Monitored(withoutSteps);
+  const scene = new Monitored();
   const key = dueKey("old", jobToken(scene.store.timeMs, "a"));
   await scene.store.put(key, new TextEncoder().encode('{"attempt":0}'));
-  scene.store.upgrade();
+  scene.dropIndex();
   assert.equal(await scene.shown(), {});
   await scene.count("old");
   await scene.count("unused");

@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { encodeCommand } from "../../../../server/state/commands/command-codec.ts";
+import { automaticFeatures } from "../../../../server/state/keys/known-features.ts";
 import {
   frameCommand,
   machineIn,
@@ -15,7 +16,7 @@ import {
 import { bucketOf, type SeriesCommand } from "../../../../server/state/commands/series.ts";
 import { machines } from "../../../../server/state/machines.ts";
 import { levelsKey } from "../../../../server/state/series/series-levels.ts";
-import { nodeId, type NodeId } from "../../../../server/raft/entry.ts";
+import { nodeId } from "../../../../server/raft/entry.ts";
 import { SimulatedNodes } from "../../nodes-scene.ts";
 import { untilSettled, storeOf } from "../../simulated-store.ts";
 import { TestMachine } from "../../test-machine.ts";
@@ -68,30 +69,10 @@ test("the number of the machine is the first byte of a command in the log", () =
 
 const one = [{ name: "a", timeMs: null, isCount: false, bucket: bucketOf(2) }];
 
-test("nothing gets into the log before every node knows series, and then all nodes agree", async () => {
-  const nodes = new SimulatedNodes({ count: 3 });
-  const older = nodeId(3);
-  const restart = (id: NodeId): void => {
-    nodes.crash(id);
-    nodes.host(id).features = ["series"];
-    nodes.start(id);
-  };
-  for (const id of [nodeId(1), nodeId(2)]) restart(id);
+test("all nodes take values, and agree", async () => {
+  const nodes = new SimulatedNodes({ count: 3, features: automaticFeatures });
   nodes.awaitLeader();
   nodes.time.run(2_000);
-  const lastIndexes = (): number[] => nodes.ids.map((id) => nodes.replica(id).info.lastLogIndex);
-  const before = lastIndexes();
-  const refused = await untilSettled(nodes, storeOf(nodes, nodeId(1)).series.add(one));
-  assert.equal(refused.ok ? null : refused.code, "conflict");
-  const longer = [{ stepMs: 10_000, keptMs: 7 * 86_400_000 }];
-  const kept = await untilSettled(nodes, storeOf(nodes, nodeId(1)).series.lengthen(longer));
-  assert.equal(kept.ok ? null : kept.code, "conflict");
-  assert.equal(lastIndexes(), before);
-
-  restart(older);
-  const isKnown = (id: NodeId): boolean =>
-    nodes.replica(id).configurations.committed.features?.includes("series") === true;
-  nodes.time.until(() => nodes.ids.every(isKnown), 10_000);
   for (const id of nodes.ids) {
     const added = await untilSettled(nodes, storeOf(nodes, id).series.add(one));
     assert.ok(added.ok, "leaders and followers take values");
@@ -106,6 +87,7 @@ test("nothing gets into the log before every node knows series, and then all nod
   }
 
   const { series } = storeOf(nodes, nodeId(2));
+  const longer = [{ stepMs: 10_000, keptMs: 7 * 86_400_000 }];
   assert.ok((await untilSettled(nodes, series.lengthen(longer))).ok);
   for (const id of nodes.ids) {
     const shown = await untilSettled(nodes, storeOf(nodes, id).series.levels());

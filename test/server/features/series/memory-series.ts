@@ -29,7 +29,6 @@ export class MemorySeries {
       const meta = { level: "linearizable" } as const;
       return { ok: true, answer, meta, revision: this.entries as Index };
     },
-    obstacle: () => null,
   });
 
   /** The answer for one series. */

@@ -19,12 +19,7 @@ import {
   type TransactionOperation,
 } from "../../../../../server/state/commands/transaction.ts";
 import { dueKey, jobToken, rowsOfJob } from "../../../../../server/state/commands/job-rows.ts";
-import {
-  exchangeOf,
-  finishOf,
-  lastMoveOf,
-  moveOf,
-} from "../../../../../server/features/jobs/job-moves.ts";
+import { finishOf, lastMoveOf, moveOf } from "../../../../../server/features/jobs/job-moves.ts";
 import { isActive, knownFeatures } from "../../../../../server/state/keys/known-features.ts";
 import type { FileSyncs } from "../../../../../storage/state/checkpoint.ts";
 import type { KeyValueStore } from "../../../../../storage/state/key-value-store.ts";
@@ -137,7 +132,7 @@ const addingJob = (id: string): TransactionCommand =>
     ),
   );
 const takingJob = (id: string): TransactionCommand =>
-  exchangeOf("mail", [], [{ from: jobToken(1, id), to: jobToken(2, id), state: taken }]);
+  moveOf("mail", { from: jobToken(1, id), to: jobToken(2, id), state: taken });
 
 test("writes are rejected as soon as the data is above the quota, through every node", () => {
   const { nodes, leader, follower, put, fill } = cluster();

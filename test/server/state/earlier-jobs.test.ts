@@ -1,0 +1,111 @@
+/** What entries did to jobs before a feature. Logs and archives with such entries are still applied. */
+
+import { Buffer } from "node:buffer";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { MapRequests } from "../../../lab/state/map-requests.ts";
+import { MapRows } from "../../../lab/state/map-rows.ts";
+import { index } from "../../../server/raft/entry.ts";
+import { dueKey, jobValueKey } from "../../../server/state/commands/job-rows.ts";
+import type { Row } from "../../../server/state/commands/row.ts";
+import {
+  transactionOf,
+  type TransactionOperation,
+} from "../../../server/state/commands/transaction.ts";
+import { concurrencyKey } from "../../../server/state/jobs/job-gate.ts";
+import { indexKeyOf } from "../../../server/state/jobs/job-index.ts";
+import { execute } from "../../../server/state/keys/execute.ts";
+import type { Feature } from "../../../server/state/keys/known-features.ts";
+
+const withSteps: readonly Feature[] = ["job-steps"];
+const withOptions: readonly Feature[] = [...withSteps, "job-options"];
+const withTurns: readonly Feature[] = [...withOptions, "job-turns"];
+
+class Queue {
+  readonly stored = new Map<string, Row>();
+  readonly #rows = new MapRows(this.stored, () => {});
+  readonly #features: readonly Feature[];
+  #entries = 0;
+
+  constructor(features: readonly Feature[]) {
+    this.#features = features;
+  }
+
+  put(key: string, text: string): void {
+    this.#run({ op: "put", key, value: Buffer.from(text), contentType: null });
+  }
+
+  add(token: string, state: string): void {
+    this.put(jobValueKey("q", token.slice(-1)), "value");
+    this.put(dueKey("q", token), state);
+  }
+
+  /** The stored states of the taken jobs. */
+  next(take: number, finish: readonly string[] = []): string[] {
+    const result = this.#run({ op: "nextJobs", queue: "q", finish, take, leaseMs: 20 });
+    const step = result.op === "transaction" ? result.results[0] : undefined;
+    if (step?.op !== "nextJobs") throw new Error("the step has failed");
+    const stateOf = (token: string) => this.stored.get(dueKey("q", token))?.value;
+    return step.taken.map((token) => new TextDecoder().decode(stateOf(token)));
+  }
+
+  #run(operation: TransactionOperation) {
+    const command = transactionOf([], operation);
+    const entry = { index: index(++this.#entries), timeMs: 1_000 };
+    const features = new Set(this.#features);
+    return execute(this.#rows, new MapRequests(), { command, entry, features });
+  }
+}
+
+test("before job options, a step changes only the two rows of each job", () => {
+  const queue = new Queue(withSteps);
+  const states = ['{"attempt":1,"retryMs":[5],"keysIfFailed":["q/x"]}', "{", '{"attempt":4}'];
+  for (const [at, state] of states.entries()) queue.add(`0000000000000${at}-${9 - at}`, state);
+  assert.equal(queue.next(3, ["00000000000002-7"]), [
+    '{"attempt":2,"retryMs":[5],"keysIfFailed":["q/x"],"isTaken":true}',
+    '{"attempt":1,"isTaken":true}',
+  ]);
+  assert.equal([...queue.stored.keys()].sort(), [
+    "q/due/00000000001020-8",
+    "q/due/00000000001020-9",
+    "q/job/8",
+    "q/job/9",
+  ]);
+});
+
+test("before job options, a take drops the error of a job", () => {
+  const queue = new Queue(withSteps);
+  queue.add("00000000000001-a", '{"attempt":1,"retryMs":[0],"error":"boom"}');
+  assert.equal(queue.next(1), ['{"attempt":2,"retryMs":[0],"isTaken":true}']);
+});
+
+for (const [when, features, hasTurns] of [
+  ["before", withOptions, false],
+  ["with", withTurns, true],
+] as const) {
+  test(`${when} job turns, a take ${hasTurns ? "keeps" : "drops"} the detail of an error`, () => {
+    const queue = new Queue(features);
+    queue.add("00000000000001-a", '{"attempt":1,"error":"e","errorDetail":"d"}');
+    assert.is(queue.next(1)[0]?.includes("errorDetail"), hasTurns);
+  });
+
+  test(`${when} job turns, a key with a turn is ${hasTurns ? "a" : "no"} job`, () => {
+    const queue = new Queue(features);
+    queue.add("00000000000001.00000000000001-a", "");
+    assert.is(queue.stored.has(indexKeyOf("q", "a")), hasTurns);
+    assert.is(queue.next(1).length, hasTurns ? 1 : 0);
+  });
+
+  test(`${when} job turns, the row of the concurrency has ${hasTurns ? "an" : "no"} effect`, () => {
+    const queue = new Queue(features);
+    queue.put(concurrencyKey("q"), '{"max":1}');
+    for (const id of "abc") queue.add(`00000000000001-${id}`, '{"attempt":0}');
+    assert.is(queue.next(3).length, hasTurns ? 1 : 3);
+    assert.is(
+      [...queue.stored.keys()].some((key) => key.startsWith("\0taken/")),
+      hasTurns,
+    );
+  });
+}
+
+test.run();
