@@ -7,9 +7,9 @@ import { jsonHeaders } from "../requests/request-parts.ts";
 import type { KvError } from "../values/error.ts";
 import type { JobWriteCall } from "./job-port.ts";
 
-/** The nodes accept this many jobs in the body of a request, whichever features are enabled. */
+/** A request adds at most this number of jobs, so that their values fit into a log entry. */
 export const jobsPerRequestMax = 60;
-/** The limit for the jobs that one request finishes and takes together. A node lowers `KV-Take` to its own limit. */
+/** The limit for the jobs that one request finishes and takes together. */
 export const exchangedJobsMax = 128;
 /** A request costs the nodes as much as a dozen jobs. So of 64 calls of `add`, the last four join the next request. */
 export const restShareMax = 0.15;

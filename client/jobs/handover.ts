@@ -6,7 +6,7 @@ import { bytesOfJson } from "../values/entry.ts";
 import { isOutage, KvError } from "../values/error.ts";
 import { elapsedMs, thisMoment } from "../values/time.ts";
 import { renewedToken } from "./job-token.ts";
-import { idInToken, occurrenceOf, queueOfPath, withKey } from "./job-port.ts";
+import { occurrenceOf, queueOfPath, withKey } from "./job-port.ts";
 import type { HeldJob, TakingPort } from "./job-port.ts";
 import { outlastOutages } from "./outages.ts";
 
@@ -14,7 +14,8 @@ import { outlastOutages } from "./outages.ts";
 export function heldJobOf(json: unknown, terms: Pick<HeldJob, "path" | "ttlMs" | "from">): HeldJob {
   const job = (json ?? {}) as Readonly<Record<string, unknown>>;
   const { token, attempt, contentType, id, attemptsLeft, lostLeases } = job;
-  if (typeof token !== "string" || typeof attempt !== "number") throw notOfNode("unknown");
+  if (typeof token !== "string" || typeof attempt !== "number" || typeof id !== "string")
+    throw notOfNode("unknown");
   const type = typeof contentType === "string" ? contentType : undefined;
   const { path, ttlMs, from } = terms;
   const isSuspect = job["suspect"] === true;
@@ -22,7 +23,7 @@ export function heldJobOf(json: unknown, terms: Pick<HeldJob, "path" | "ttlMs" |
     path,
     token,
     attempt,
-    id: typeof id === "string" ? id : undefined,
+    id,
     attemptsLeft: typeof attemptsLeft === "number" ? attemptsLeft : undefined,
     error: typeof job["error"] === "string" ? job["error"] : undefined,
     errorDetail: typeof job["errorDetail"] === "string" ? job["errorDetail"] : undefined,
@@ -55,7 +56,7 @@ export async function withFreshLease(port: TakingPort, job: HeldJob): Promise<He
     return { ...job, token, from };
   } catch (error) {
     if (!KvError.is(error, "not_found")) return { ...job, renewalKey };
-    if (job.attemptsLeft === 0) await restoreFailed(port, job, job.id ?? idInToken(job.token));
+    if (job.attemptsLeft === 0) await restoreFailed(port, job, job.id);
     else warnOfLoss(port, job);
     return undefined;
   }
@@ -122,7 +123,7 @@ export async function returnedToken(
   } catch (error) {
     if (!KvError.is(error, "conflict")) return undefined;
     if (job.attemptsLeft === 0 && !body.tried && hasAged(job))
-      await restoreFailed(port, job, job.id ?? idInToken(job.token));
+      await restoreFailed(port, job, job.id);
     return null;
   }
 }

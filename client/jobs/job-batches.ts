@@ -38,6 +38,7 @@ const jobUnitsMax = 16 << 10;
 const burstJobUnitsMax = 128 << 10;
 
 const fewJobsMax = 16;
+const manyJobsMin = 30;
 
 export interface JobBatchPort extends JobPort {
   /** The maximum time of a call. */
@@ -134,7 +135,7 @@ export class JobBatches {
 
   #addWithOthers(path: string, job: string, terms: AddTerms): Promise<AddedJob> {
     const senderOf = (): JobSender<string, AddedJob> => ({
-      newRequest: () => roomOf(placesOf),
+      newRequest: () => roomOf(placesOf, jobsPerRequestMax),
       together: (jobs) => this.#unlessRejected(this.#addAll(path, jobs)),
       alone: (each, signal) => this.#addOne(path, each, signal),
     });
@@ -154,7 +155,7 @@ export class JobBatches {
     const together = (calls: readonly Finishing[]) =>
       this.#unlessRejected(this.#finishAll({ path, ttlMs }, calls));
     const senderOf = (): JobSender<Finishing, boolean> => ({
-      newRequest: roomForFinishes,
+      newRequest: () => roomOf((call) => (call.place === undefined ? 1 : 2), exchangedJobsMax),
       isWorthMore,
       together,
       alone: async (call) => {
@@ -220,7 +221,7 @@ export class JobBatches {
     if (!this.isOn || job.isSuspect === true || mayHaveFailed) return gaveBack(this.#port, job);
     return this.#returns
       .call(job.path, job, () => ({
-        newRequest: () => roomOf(() => 1),
+        newRequest: () => roomOf(() => 1, exchangedJobsMax),
         together: (jobs) => this.#unlessRejected(this.#giveAllBack(job.path, jobs)),
         alone: (each) => gaveBack(this.#port, each),
       }))
@@ -250,17 +251,9 @@ const placesOf = ({ length }: string): number =>
   length <= jobUnitsMax ? 1 : Math.ceil((3 * length) / jobUnitsMax);
 
 /** Begins a request, in which each call counts as `jobsOf` jobs. The function that it returns tells whether a call fits. */
-function roomOf<T>(jobsOf: (call: T) => number): (call: T) => boolean {
+function roomOf<T>(jobsOf: (call: T) => number, jobsMax: number): (call: T) => boolean {
   let count = 0;
-  return (call) => (count += jobsOf(call)) <= jobsPerRequestMax;
-}
-
-/** The body has the tokens, and a header may ask for further jobs (`next-request.ts`). */
-function roomForFinishes(): (call: Finishing) => boolean {
-  const fitsBody = roomOf<Finishing>(() => 1);
-  let count = 0;
-  return (call) =>
-    fitsBody(call) && (count += call.place === undefined ? 1 : 2) <= exchangedJobsMax;
+  return (call) => (count += jobsOf(call)) <= jobsMax;
 }
 
 /**
@@ -268,4 +261,4 @@ function roomForFinishes(): (call: Finishing) => boolean {
  * request only if it is large. A worker with few jobs waits for the network, and not for the nodes.
  */
 const isWorthMore = ({ requests, sent, waiting }: QueueLoad): boolean =>
-  requests < 2 || sent + waiting <= fewJobsMax || 2 * waiting >= jobsPerRequestMax;
+  requests < 2 || sent + waiting <= fewJobsMax || waiting >= manyJobsMin;

@@ -72,8 +72,7 @@ export interface HeldJob {
   readonly path: string;
   readonly token: string;
   readonly attempt: number;
-  /** Undefined if the node does not tell it. The token has the id then. */
-  readonly id?: string | undefined;
+  readonly id: string;
   readonly attemptsLeft?: number | undefined;
   /** Set in a queue of failed jobs. */
   readonly error?: string | undefined;
@@ -86,7 +85,7 @@ export interface HeldJob {
   readonly group?: string | undefined;
   /** Whether the job may have killed its earlier takers. */
   readonly isSuspect?: boolean;
-  /** The number of its leases that have run out. Undefined if there is none, or if the nodes do not count them. */
+  /** The number of its leases that have run out. Undefined if there is none. */
   readonly lostLeases?: number | undefined;
   /** The idempotency key of a renewal that may have changed the token. */
   readonly renewalKey?: string | undefined;

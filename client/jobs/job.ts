@@ -16,7 +16,7 @@ import type { Duration } from "../values/time.ts";
 import { reasonOf } from "./failure-reason.ts";
 import type { JobCodecs } from "./job-codecs.ts";
 import { explainLoss, givingBack, type JobHold } from "./job-hold.ts";
-import { idInToken, queueOfPath, type JobOccurrence } from "./job-port.ts";
+import { queueOfPath, type JobOccurrence } from "./job-port.ts";
 import type { JobStep } from "./job-token.ts";
 
 export interface FinishOptions<R = unknown> {
@@ -85,8 +85,7 @@ export class Job<T = Uint8Array, R = unknown> {
 
   /** The `id` with which the job was added, or the id that the nodes have made. It is the same in all attempts. */
   get id(): string {
-    const { id, token } = this.#hold.held;
-    return id ?? idInToken(token);
+    return this.#hold.held.id;
   }
 
   /** The number of attempts after this one: 0 in the last attempt. Undefined if there is no limit. */

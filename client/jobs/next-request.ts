@@ -6,7 +6,7 @@
  *   2. If the caller cannot wait any longer, the retries continue without the caller, and the client gives the jobs back.
  *   3. If the lease of a last attempt has ended meanwhile, so that the job has failed, the client moves it back to its queue.
  *
- * Headers ask for a wait, and for more jobs than the body may name. They are no part of the fingerprint, so a retry omits them.
+ * A header asks for a wait. It is no part of the fingerprint, so a retry omits it.
  */
 
 import type { Call, Reply } from "../requests/call.ts";
@@ -16,7 +16,6 @@ import { jsonPost } from "../requests/request-parts.ts";
 import { CallEffect } from "../values/call-effect.ts";
 import { isOutage } from "../values/error.ts";
 import { pause, quietPause, thisMoment } from "../values/time.ts";
-import { jobsPerRequestMax } from "./batch-forms.ts";
 import { gaveBack, heldJobOf, persistent, restoreFailed } from "./handover.ts";
 import { withKey, type HeldJob, type JobWriteCall, type TakingPort } from "./job-port.ts";
 import { againMs, outlastOutages } from "./outages.ts";
@@ -53,17 +52,9 @@ export async function requestNext(port: TakingPort, request: NextRequest): Promi
     hasDoubt = true;
     effect.mark();
   };
-  const body = {
-    finish,
-    take: Math.min(take, jobsPerRequestMax - finish.length),
-    ttl: `${ttlMs}ms`,
-  };
-  const post = jsonPost(`${path}/next`, body);
+  const post = jsonPost(`${path}/next`, { finish, take, ttl: `${ttlMs}ms` });
   const plain = { ...withKey(post, port.newKey()), onDoubt };
-  const more = {
-    ...(take > body.take && { "KV-Take": String(take) }),
-    ...(waitMs > 0 && { "KV-Wait": `${waitMs}ms` }),
-  };
+  const wait = waitMs > 0 && { "KV-Wait": `${waitMs}ms` };
   const ask = async (until: AbortSignal, call = plain): Promise<NextResponse> => {
     const reply = await effect.of(send(call, until));
     const { finished, jobs, failed, waited } = jsonOf(reply);
@@ -76,7 +67,7 @@ export async function requestNext(port: TakingPort, request: NextRequest): Promi
   for (let isFirst = true; ; isFirst = false) {
     try {
       if (!isFirst) return await ask(signal);
-      const first = { ...plain, headers: { ...plain.headers, ...more }, waitMs };
+      const first = { ...plain, headers: { ...plain.headers, ...wait }, waitMs };
       const response = await ask(signal, first);
       // A wait without a job stores no result, so an earlier try that is still on its way could take a job.
       const isFinal = waitMs === 0 || !hasDoubt || response.jobs.length > 0;

@@ -12,12 +12,9 @@ import type { HeldJob, JobPort } from "./job-port.ts";
 const delayMsMin = 2_000;
 
 /** Null if the job has lost no lease. */
-export function attemptKindOf(job: HeldJob): AttemptKind | null {
-  // Without the feature `job-turns` the nodes do not count, so each earlier attempt of a suspect may have lost its lease.
-  const { lostLeases = job.isSuspect === true ? job.attempt - 1 : 0 } = job;
+export function attemptKindOf({ lostLeases = 0, attemptsLeft }: HeldJob): AttemptKind | null {
   if (lostLeases === 0) return null;
-  // Without that count no attempt can be waived, so the job must wait until an isolated attempt ends.
-  if (job.attemptsLeft !== 0) return job.lostLeases === undefined ? "shared" : "spare";
+  if (attemptsLeft !== 0) return "spare";
   return lostLeases > 1 ? "alone" : "shared";
 }
 
@@ -38,11 +35,10 @@ export async function park(
   const over = AbortSignal.any([turn.signal, stopping]);
   const { path } = job;
   const ttlMs = Math.max(delayMsMin, job.ttlMs);
-  // A job that is given back as a suspect counts as taken. Only nodes that do not count lost leases need that sign.
-  const isSuspect = job.lostLeases === undefined;
+  // A job that is given back as a suspect counts as taken.
   const returning = returnedToken(
     persistent(port, stopping),
-    { ...job, isSuspect },
+    { ...job, isSuspect: false },
     { delay: `${ttlMs}ms` },
   );
   returns.add(returning);

@@ -18,7 +18,7 @@ import { outageMsMax } from "../requests/long-wait.ts";
 import { isOutage, KvError } from "../values/error.ts";
 import { pause } from "../values/time.ts";
 import type { JobPlace } from "./job-batches.ts";
-import { idInToken, type HeldJob } from "./job-port.ts";
+import type { HeldJob } from "./job-port.ts";
 import { JobRun, type JobListener, type JobRunOptions } from "./job-run.ts";
 import type { LocalWorker } from "../requests/local-workers.ts";
 import type { AttemptKind } from "../requests/last-attempts.ts";
@@ -322,7 +322,7 @@ export class JobWorker implements LocalWorker {
       if (job === undefined || (this.#until.aborted && (await gaveBack(port, job))))
         return undefined;
       if (kind === "alone") {
-        const name = `the job ${job.id ?? idInToken(job.token)} of ${queue}`;
+        const name = `the job ${job.id} of ${queue}`;
         port.warn(
           `kv: the last attempt of ${name} is isolated, because its earlier workers have died or hung`,
         );
@@ -356,7 +356,7 @@ export class JobWorker implements LocalWorker {
     const { port, queue } = this.#options;
     if (job?.isSuspect !== true) return job;
     if (await this.#wasConfined(job)) return undefined;
-    const name = `the job ${job.id ?? idInToken(job.token)} of ${queue}`;
+    const name = `the job ${job.id} of ${queue}`;
     port.warn(
       `kv: attempt ${job.attempt} of ${name} runs alone, because its last worker has died or hung`,
     );

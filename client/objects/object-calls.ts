@@ -33,7 +33,6 @@ import { currentContext } from "../values/call-context.ts";
 import { warnOnce } from "../values/warning.ts";
 import { DeferredRun, wasPostponed, callError } from "./call-error.ts";
 import type { CallPlace, Fired } from "./call-rows.ts";
-import { requireGroups } from "./group-support.ts";
 import type { AnyKind } from "./kind.ts";
 import type { KeyRevision } from "./noted-reads.ts";
 import { ObjectBatch, type QueuedObjectCall } from "./object-batch.ts";
@@ -290,7 +289,6 @@ export class ObjectCalls {
     if (operations.length === 0) return isNewest ? revision : confirmed();
     let committed;
     try {
-      if (run.sendsGroup) await requireGroups(this.#host, key);
       committed = await this.#host.kv
         .txn()
         .when({ key, revision }, this.#turn.condition, ...conditions)

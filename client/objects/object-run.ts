@@ -112,15 +112,6 @@ export class ObjectRun {
     );
   }
 
-  /** Whether a kept call stores a job with a group for another shard key. */
-  get sendsGroup(): boolean {
-    for (const { after } of this.#calls.values()) {
-      if (after?.to !== undefined && "queue" in after.to && after.to.options?.group !== undefined)
-        return true;
-    }
-    return false;
-  }
-
   hasChanged(place: CallPlace): boolean {
     return this.#calls.has(recordKey(place));
   }

@@ -2,7 +2,7 @@
 
 import { KvError, type KvErrorCode } from "../values/error.ts";
 
-/** After this time, the proxy or the features of the cluster may have changed. */
+/** After this time, the proxy may have changed. */
 const pauseMs = 60_000;
 
 const unknownCodes: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
@@ -18,7 +18,7 @@ const codesOfSome: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
 export class BatchSupport {
   #resumesAtMs: number | null = null;
 
-  /** Whether the nodes have rejected this kind of batch lately. */
+  /** Whether this kind of batch was rejected lately. */
   get isRefused(): boolean {
     if (this.#resumesAtMs !== null && performance.now() >= this.#resumesAtMs)
       this.#resumesAtMs = null;
@@ -32,8 +32,6 @@ export class BatchSupport {
   /** Whether some calls may succeed alone after this error of a batch. */
   isForSome(error: unknown): boolean {
     if (!KvError.is(error) || error.outcome === "unknown") return false;
-    // The cluster does not know groups yet, but it takes the other jobs.
-    if (error.code === "conflict") return error.field === "group";
     const isUnknown = unknownCodes.has(error.code) && error.field !== "lease";
     if (isUnknown) this.refused();
     return unknownCodes.has(error.code) || codesOfSome.has(error.code);

@@ -67,7 +67,7 @@ const slowClusters = {
   "both addresses lead to the leader": [ready(1, 1), ready(1, 1)],
   "the other node leads an older term": [ready(2, 1), ready(1, 2)],
   "no node is ready": [unready, unready],
-  "its node has an older version": [ready(), ready(2, 2)],
+  "its node names no term": [ready(), ready(2, 2)],
 } as const;
 for (const [name, nodes] of Object.entries(slowClusters)) {
   test(`a slow write is sent once if ${name}, and all writes share few probes`, async () => {

@@ -8,7 +8,7 @@ import { RemoteStore } from "../../cmd/remote/remote-store.ts";
 import { simulate } from "../../lab/simulate.ts";
 import { LineExecutor } from "../../repl/line-executor.ts";
 import { startWorker, story, taken, until } from "./job-scene.ts";
-import { refusal, rejection, relayedClient, type ClientRelay } from "./relayed-client.ts";
+import { rejection, relayedClient } from "./relayed-client.ts";
 
 const inOrder = { group: "customer/7", groupMax: 1 };
 
@@ -113,26 +113,6 @@ story("a wrong group is rejected by name, and a schedule has none", async ({ kv 
   assert.equal(await jobs.count(), { due: 0, later: 0 });
 });
 
-for (const sharedRevisions of [false, true]) {
-  story(
-    `a rejected group fails no other add of its request, with sharedRevisions: ${sharedRevisions}`,
-    async (lab) => {
-      const held: ClientRelay = ({ path, body }, send) =>
-        path.startsWith("/v1/jobs/") && String(body).includes('"group"')
-          ? refusal(409, "conflict", "group")
-          : send();
-      const options = { sharesRequests: true, sharedRevisions };
-      const jobs = relayedClient(lab, held, options).kv.jobs("q");
-      const adds = Array.from({ length: 20 }, (_, at) => jobs.add("v", at === 9 ? inOrder : {}));
-      const ends = await Promise.allSettled(adds);
-      assert.equal(
-        ends.filter(({ status }, at) => status === "rejected" && at !== 9),
-        [],
-      );
-    },
-  );
-}
-
 const customer = object(
   "customer",
   {},
@@ -169,25 +149,6 @@ for (const queue of ["{hooks}", "{customer/7}hooks"]) {
       },
     ));
 }
-
-for (const [when, status, code, field] of [
-  ["without the feature", 409, "conflict", "group"],
-  ["while the feature is unknown", 503, "no_leader", undefined],
-] as const)
-  test(`${when}, an object stores no job with a group for another shard key`, () =>
-    simulate({ keyspace: { shards: 2, replicas: 1 }, seeds: 1 }, async (lab) => {
-      let isHeld = true;
-      const held: ClientRelay = ({ body }, send) =>
-        isHeld && String(body).includes('"group":"any"') ? refusal(status, code, field) : send();
-      const { kv } = relayedClient(lab, held, { keyspace: "test" });
-      const seven = kv.object(customer, "7");
-      const error = await rejection(seven.add("{hooks}", [inOrder]));
-      assert.equal([error.code, error.outcome], [code, "not_applied"]);
-      assert.is(await kv.count({ prefix: "customer/" }), 0);
-      isHeld = false;
-      await seven.add("{hooks}", [inOrder]);
-      assert.ok(await kv.get("customer/7"));
-    }));
 
 story("the commands add to a group, and show which job holds it up", async (lab) => {
   const executor = new LineExecutor(new RemoteStore([], { client: relayedClient(lab).kv }));

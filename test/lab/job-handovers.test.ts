@@ -90,8 +90,15 @@ story(
   "a worker that waits with reads gets jobs beside one that holds its requests",
   async (lab) => {
     const { seen, stop } = await holdingWorker(lab);
-    const proxy = strictProxy(lab);
-    proxy.dropsHeaders = true;
+    const proxy = relayedClient(
+      lab,
+      (request, send) => {
+        const { "KV-Wait": _wait, ...headers } = request.headers ?? {};
+        Object.assign(request, { headers });
+        return send();
+      },
+      { sharesRequests: true },
+    );
     let count = 0;
     const other = startWorker(proxy.kv.jobs("mail"), () => void count++);
     for (let at = 0; at < 100; at++) await Promise.all([add(lab, "a"), lab.sleep(100)]);
@@ -100,20 +107,16 @@ story(
   },
 );
 
-/** A proxy that drops unknown headers while `dropsHeaders`. */
-function strictProxy(lab: Lab) {
-  const node = { dropsHeaders: false, losesWide: false, widths: [] as number[] };
+/** Records the number of jobs in each exchange, and loses the response to one with more than 60 if `losesWide`. */
+function wideProxy(lab: Lab) {
+  const node = { losesWide: false, widths: [] as number[] };
   const relay: ClientRelay = async (request, send) => {
     if (!request.path.endsWith("/next")) return send();
     const { finish, take } = JSON.parse(String(request.body));
-    assert.ok(finish.length + take <= 60, "the body needs no feature");
-    const headers = { ...request.headers };
-    if (node.dropsHeaders) for (const name of ["KV-Take", "KV-Wait"]) delete headers[name];
-    Object.assign(request, { headers });
     const response = await send();
     const text = await response.text();
-    if (node.losesWide && has(request, "kv-take")) {
-      Object.assign(node, { dropsHeaders: true, losesWide: false });
+    if (node.losesWide && finish.length + take > 60) {
+      node.losesWide = false;
       return cutOff();
     }
     node.widths.push(finish.length + JSON.parse(text).jobs.length);
@@ -122,31 +125,25 @@ function strictProxy(lab: Lab) {
   return Object.assign(node, relayedClient(lab, relay, { sharesRequests: true }));
 }
 
-story(
-  "a worker loses no attempt if a wide request is cut off, and its retry lacks the headers",
-  async (lab) => {
-    const node = strictProxy(lab);
-    const attempts: number[] = [];
-    const worker = startWorker(node.kv.jobs("mail"), (job) => void attempts.push(job.attempt), {
-      concurrency: 64,
-    });
-    const widest = async (): Promise<number> => {
-      node.widths.length = attempts.length = 0;
-      await lab.kv.jobs("mail").pause();
-      await lab.times(400, () => add(lab, "a"));
-      await lab.kv.jobs("mail").resume();
-      await until(lab, async () => (await lab.kv.count({ prefix: "mail/" })) === 0);
-      assert.equal(attempts, Array(400).fill(1));
-      return Math.max(...node.widths);
-    };
-    assert.ok((await widest()) > 60);
-    node.losesWide = true;
-    assert.ok((await widest()) > 60 && node.dropsHeaders, "the retry gets the stored result");
-    assert.ok((await widest()) <= 60);
-    node.dropsHeaders = false;
-    assert.ok((await widest()) > 60);
-    await worker.stop();
-  },
-);
+story("a worker loses no attempt if a wide request is cut off", async (lab) => {
+  const node = wideProxy(lab);
+  const attempts: number[] = [];
+  const worker = startWorker(node.kv.jobs("mail"), (job) => void attempts.push(job.attempt), {
+    concurrency: 64,
+  });
+  const widest = async (): Promise<number> => {
+    node.widths.length = attempts.length = 0;
+    await lab.kv.jobs("mail").pause();
+    await lab.times(400, () => add(lab, "a"));
+    await lab.kv.jobs("mail").resume();
+    await until(lab, async () => (await lab.kv.count({ prefix: "mail/" })) === 0);
+    assert.equal(attempts, Array(400).fill(1));
+    return Math.max(...node.widths);
+  };
+  assert.ok((await widest()) > 60);
+  node.losesWide = true;
+  assert.ok((await widest()) > 60 && !node.losesWide, "the retry gets the stored result");
+  await worker.stop();
+});
 
 test.run();

@@ -2,11 +2,10 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { attemptKindOf } from "../../client/jobs/parking.ts";
 import type { Client, Job } from "../../client/client.ts";
 import type { Lab } from "../../lab/simulate.ts";
 import { post, startWorker, story, until } from "./job-scene.ts";
-import { rejection, relayedClient, type ClientRelay } from "./relayed-client.ts";
+import { rejection } from "./relayed-client.ts";
 
 /** Adds jobs whose value is the name of their queue, and lets their first leases run out. */
 async function orphan(lab: Lab, queue: string, { count = 1, retries = 2, losses = 2 } = {}) {
@@ -17,12 +16,6 @@ async function orphan(lab: Lab, queue: string, { count = 1, retries = 2, losses 
     await lab.sleep("1100ms");
   }
 }
-
-/** Nodes that do not count lost leases. */
-const older: ClientRelay = async (_request, send) => {
-  const response = await send();
-  return new Response((await response.text()).replace(/,"lostLeases":\d+/g, ""), response);
-};
 
 /** Starts workers whose jobs take `ms`. `events` gets the start and the end of each job. */
 function recording(lab: Lab, kv: Client, ms: number) {
@@ -39,44 +32,33 @@ function recording(lab: Lab, kv: Client, ms: number) {
   };
 }
 
-for (const [nodes, relay] of [
-  ["current", undefined],
-  ["older", older],
+for (const [retries, losses] of [
+  [1, 1],
+  [5, 2],
 ] as const) {
-  for (const [retries, losses] of [
-    [1, 1],
-    [5, 2],
-  ] as const) {
-    story(
-      `${losses} lost leases of ${retries + 1} slow nothing with ${nodes} nodes`,
-      async (lab) => {
-        await orphan(lab, "slow", { count: 10, retries, losses });
-        const { events, work } = recording(lab, relayedClient(lab, relay).kv, 8_000);
-        work("slow");
-        work("mail");
-        await lab.sleep("1s");
-        await lab.kv.jobs("mail").add("mail");
-        await lab.sleep("1s");
-        assert.equal(events, [...Array<string>(10).fill("+slow"), "+mail"]);
-      },
-    );
-  }
-
-  story(
-    `a last attempt has its turn between jobs that have lost a lease, with ${nodes} nodes`,
-    async (lab) => {
-      await orphan(lab, "last", { count: 2 });
-      for (const queue of ["early", "late"]) await orphan(lab, queue, { retries: 1, losses: 1 });
-      const { events, work } = recording(lab, relayedClient(lab, relay).kv, 4_000);
-      for (const queue of ["early", "last", "late"]) {
-        work(queue);
-        await lab.sleep("500ms");
-      }
-      await until(lab, () => events.length === 8);
-      assert.is(events.join(" "), "+early -early +last -last +last -last +late -late");
-    },
-  );
+  story(`${losses} lost leases of ${retries + 1} slow nothing`, async (lab) => {
+    await orphan(lab, "slow", { count: 10, retries, losses });
+    const { events, work } = recording(lab, lab.kv, 8_000);
+    work("slow");
+    work("mail");
+    await lab.sleep("1s");
+    await lab.kv.jobs("mail").add("mail");
+    await lab.sleep("1s");
+    assert.equal(events, [...Array<string>(10).fill("+slow"), "+mail"]);
+  });
 }
+
+story(`a last attempt has its turn between jobs that have lost a lease`, async (lab) => {
+  await orphan(lab, "last", { count: 2 });
+  for (const queue of ["early", "late"]) await orphan(lab, queue, { retries: 1, losses: 1 });
+  const { events, work } = recording(lab, lab.kv, 4_000);
+  for (const queue of ["early", "last", "late"]) {
+    work(queue);
+    await lab.sleep("500ms");
+  }
+  await until(lab, () => events.length === 8);
+  assert.is(events.join(" "), "+early -early +last -last +last -last +late -late");
+});
 
 story(
   "waiting last attempts leave the places and the rate limit to first attempts",
@@ -164,12 +146,6 @@ story("an unknown `isolation` is rejected", async (lab) => {
     .jobs("mail")
     .work(() => {}, { isolation: "queue" as never, signal: AbortSignal.timeout(100) });
   assert.is((await rejection(working)).field, "isolation");
-});
-
-test("if the nodes count no lost leases, no suspect runs beside an isolated attempt", () => {
-  const job = { attempt: 3, attemptsLeft: 2, isSuspect: true };
-  assert.is(attemptKindOf(job as never), "shared");
-  assert.is(attemptKindOf({ ...job, lostLeases: 2 } as never), "spare");
 });
 
 test.run();

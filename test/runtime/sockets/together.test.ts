@@ -250,7 +250,7 @@ test("a call that is aborted later rejects at once, and the others go on", async
   );
 });
 
-test("nodes of older versions get the calls one by one, for a minute", () =>
+test("behind a proxy that rejects batches, the calls go one by one, for a minute", () =>
   withBatches(
     async ({ kv, server }) => {
       const now = performance.now.bind(performance);
