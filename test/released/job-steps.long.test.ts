@@ -1,4 +1,4 @@
-/** Steps beside released nodes and workers, on real nodes. */
+/** Steps beside released workers, on real nodes. */
 
 import { join } from "node:path";
 import { test } from "uvu";
@@ -11,39 +11,11 @@ import { scopedTest } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
 import { startWorker } from "../lab/job-scene.ts";
-import { assertSameDigest } from "./digest.ts";
 import { checkOutReleased, whyNoHistory } from "./history.ts";
-import { replaceNode, startReleased } from "./upgrade.ts";
 
 const waitMs = 120_000;
 const endpointsOf = ({ nodes }: Cluster) =>
   nodes.map(({ httpPort }) => `http://127.0.0.1:${httpPort}`);
-
-scopedTest(
-  "before the feature, this version and 1.4.0 do the same with the rows of steps",
-  async (scope) => {
-    const released = await startReleased(scope, lastRelease, ["--features-of", "1.3.0"]);
-    if (released === null) return skipped(whyNoHistory(lastRelease) ?? "");
-    const { cluster } = released;
-    using kv = connect(endpointsOf(cluster), { timeout: waitMs });
-    const jobs = kv.jobs("q");
-    await replaceNode(cluster, 1, "executable");
-
-    // A program may write the rows of steps by itself. All versions must then do the same with them.
-    const parent = { queue: "q", id: "a", link: "x", at: 0 };
-    const state = { attempt: 0, clearedLeases: 1, suspension: { sinceMs: 1, wakeAt: 1 }, parent };
-    const page = { key: "q/job/a.steps000", value: '{"name":"s","at":0,"kind":"step"}\n' };
-    await kv.put(page.key, page.value);
-    await kv.put("q/job/a", "v");
-    await kv.put("q/due/00000000000001-a", JSON.stringify(state));
-    await (await jobs.take())?.fail();
-    assert.is(await jobs.retryFailed(), 1);
-    await (await jobs.take())?.finish();
-    await cluster.assertSameState();
-    assert.equal(await Array.fromAsync(kv.keys({ prefix: "q/" })), [page.key]);
-    await assertSameDigest(scope, cluster);
-  },
-);
 
 const pythonWorker = (endpoints: readonly string[]): string => `
 from worker import Client

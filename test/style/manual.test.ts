@@ -93,6 +93,21 @@ test("the changelog begins with the version of the package", () => {
   assert.is(/^## (.*)$/m.exec(pageAt("CHANGELOG.md").text)?.[1], version);
 });
 
+test("only the pages on upgrades and stored formats name a release before 1.4.0", () => {
+  const release =
+    /(?<![\d.])(?:0\.[1-3]|1\.[0-3])\.0(?!\.?\d)|\b(?:version|kv|nodes? of|data from) (?:0\.[1-3]|1\.[0-3])(?!\.?\d)/gi;
+  const guides = [
+    ...pages.filter(({ path }) => path !== "docs/operate/upgrades.md"),
+    ...["CONTRIBUTING.md", "SECURITY.md"].map((path) => pageAt(path)),
+    ...projectFiles().filter(({ path }) => path.startsWith("deploy/")),
+  ];
+  const found = guides.flatMap(({ path, text }) => {
+    const names = text.replace(/^## Stored formats$[^]*/m, "").match(release) ?? [];
+    return names.map((name) => `${path}: ${name}`);
+  });
+  assert.equal(found, []);
+});
+
 test("the README is short and leads to the index, which leads to every page", () => {
   const [readme, index] = [pageAt("README.md"), pageAt("docs/README.md")];
   const lines = readme.text.split("\n").length;

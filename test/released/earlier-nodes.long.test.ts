@@ -1,0 +1,170 @@
+/** Nodes of 1.3.0, and nodes of 1.4.0 that are held to it, are refused with a step, and each step of the manual works. */
+
+import { hash } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { type Client, connect } from "../../client/client.ts";
+import { Cluster, type ClusterNode, formationMs } from "../e2e/cluster.ts";
+import { earlierRelease, lastRelease, type Release } from "../e2e/executable.ts";
+import { filesOf } from "../e2e/node-files.ts";
+import { type Scope, scopedTest } from "../e2e/scope.ts";
+import { urlOfNode } from "../e2e/standby-scene.ts";
+import { until } from "../e2e/wait.ts";
+import { loadTimeoutMs } from "../faults/form.ts";
+import { skipped } from "../harness/skipped.ts";
+import { assertSameDigest } from "./digest.ts";
+import { buildReleased, whyNoHistory } from "./history.ts";
+
+const hold = ["--features-of", "1.3.0"];
+
+const clientOf = ({ running }: Cluster): Client =>
+  connect(running.map(urlOfNode), { timeout: loadTimeoutMs });
+
+/** Runs `story` with three nodes of the release, which have these flags and the key `before`. */
+function withCluster(
+  name: string,
+  { release, flags = [] }: { release: Release; flags?: readonly string[] },
+  story: (cluster: Cluster, scope: Scope) => Promise<void>,
+): void {
+  scopedTest(name, async (scope) => {
+    const reason = whyNoHistory(release);
+    if (reason !== null) return skipped(reason);
+    for (const each of [release, lastRelease] as const) buildReleased(scope, each);
+    const cluster = await Cluster.prepare(scope, { forms: [release, release, release] });
+    for (const node of cluster.nodes) node.flags = flags;
+    cluster.startAll();
+    await cluster.whole();
+    await until("the features of 1.3.0 are enabled", formationMs, async () => {
+      const states = await Promise.all(cluster.nodes.map((node) => node.status()));
+      return states.every(({ features }) => features?.includes("job-turns"));
+    });
+    await cluster.node(1).mustPut("before", "kept");
+    await story(cluster, scope);
+  });
+}
+
+/** Starts the node without a hold. */
+async function restart(node: ClusterNode, form: ClusterNode["form"]): Promise<void> {
+  if (node.isRunning) await node.stop();
+  node.form = form;
+  node.flags = [];
+  node.start();
+}
+
+/** The old key is there, and a job with a group, which needs a feature of 1.4.0, is stored. */
+async function assertServes(cluster: Cluster): Promise<void> {
+  using kv = clientOf(cluster);
+  assert.is((await kv.get("before"))?.text(), "kept");
+  await kv.jobs("new").add("job", { group: "g" });
+}
+
+async function assertWhole(scope: Scope, cluster: Cluster): Promise<void> {
+  await cluster.whole();
+  await until("all nodes have the features of 1.4.0", formationMs, async () => {
+    const states = await Promise.all(cluster.nodes.map((node) => node.status()));
+    return states.every(({ features }) => features?.includes("job-groups"));
+  });
+  await assertServes(cluster);
+  await assertSameDigest(scope, cluster);
+}
+
+/** Upgrades node 1 too early. The logs of both sides must name the step, and the other nodes keep serving. */
+async function assertRefused(cluster: Cluster, step: RegExp): Promise<void> {
+  await restart(cluster.node(1), "executable");
+  for (const { id, process } of cluster.nodes) {
+    await until(`the log of node ${id} names the step`, formationMs, () => {
+      assert.match(process.stderr, step, process.stderr);
+      return true;
+    });
+  }
+  await cluster.node(2).mustPut("meanwhile", "");
+  assert.not(await cluster.node(1).isReady());
+}
+
+const held = { release: lastRelease, flags: hold } as const;
+const heldStep = /--features-of 1\.3\.0: restart it on 1\.4\.0 without the hold first/;
+const earlierStep = /before 1\.4\.0: upgrade it to 1\.4\.0 first, or stop all nodes/;
+
+for (const [name, nodes, step] of [
+  ["a held node of 1.4.0", held, heldStep],
+  ["a node of 1.3.0", { release: earlierRelease }, earlierStep],
+] as const) {
+  withCluster(`${name} is refused until it runs plain 1.4.0`, nodes, async (cluster, scope) => {
+    await assertRefused(cluster, step);
+    for (const id of [2, 3]) await restart(cluster.node(id), lastRelease);
+    await assertWhole(scope, cluster);
+  });
+
+  withCluster(`${name} is refused until all run this version`, nodes, async (cluster, scope) => {
+    await assertRefused(cluster, step);
+    await cluster.stopAll();
+    for (const node of cluster.nodes) await restart(node, "executable");
+    await assertWhole(scope, cluster);
+    assert.is((await cluster.node(1).get("meanwhile", "local")).status, 200);
+  });
+}
+
+/** A program may write the rows of groups and steps by itself. Before their features, they are plain keys. */
+async function moveJobsWithLaterRows(kv: Client): Promise<void> {
+  const grouped = JSON.stringify({ attempt: 0, errorDetail: "x", group: "g", groupMax: 1 });
+  const parent = { queue: "steps", id: "a", link: "x", at: 0 };
+  const suspension = { sinceMs: 1, wakeAt: 1 };
+  const rows = {
+    "groups/job/a": "v",
+    "groups/job/b": "v",
+    "groups/due/00000000000001-a": grouped,
+    [`groups/due/_g.${"a".repeat(32)}.00000000000001-b`]: grouped,
+    "steps/job/a.steps000": '{"name":"s","at":0,"kind":"step"}\n',
+    "steps/job/a": "v",
+    "steps/due/00000000000001-a": JSON.stringify({
+      attempt: 0,
+      clearedLeases: 1,
+      suspension,
+      parent,
+    }),
+  };
+  for (const [key, value] of Object.entries(rows)) await kv.put(key, value);
+  for (const jobs of [kv.jobs("groups"), kv.jobs("steps")]) {
+    await (await jobs.take())?.fail();
+    assert.is(await jobs.retryFailed(), 1);
+    await (await jobs.take())?.finish();
+  }
+}
+
+withCluster(
+  "held data opens after a stop of all nodes, and its entries keep their effect",
+  held,
+  async (cluster, scope) => {
+    // Only this version applies the later entries on node 3.
+    await cluster.node(3).stop();
+    {
+      using kv = clientOf(cluster);
+      await moveJobsWithLaterRows(kv);
+    }
+    await cluster.stopAll();
+    for (const id of [1, 3]) await restart(cluster.node(id), "executable");
+    await assertServes(cluster);
+    await restart(cluster.node(2), "executable");
+    await assertWhole(scope, cluster);
+    assert.is((await cluster.node(3).status()).firstLogIndex, 1, "node 3 has needed no snapshot");
+    using kv = clientOf(cluster);
+    assert.equal(await Array.fromAsync(kv.keys({ prefix: "steps/" })), ["steps/job/a.steps000"]);
+  },
+);
+
+withCluster("a hold to 1.3.0 is rejected, and changes no file", held, async (cluster) => {
+  const node = cluster.node(1);
+  await node.kill();
+  const files = () =>
+    filesOf(node, /./)
+      .toSorted()
+      .map((path) => [path, hash("sha256", readFileSync(path))]);
+  const before = files();
+  node.form = "executable";
+  assert.is((await node.start().endsWithin(formationMs)).code, 2);
+  assert.match(node.process.stderr, /restart all nodes on 1\.4\.0 without the hold first/);
+  assert.equal(files(), before);
+});
+
+test.run();
