@@ -137,7 +137,6 @@ const checkSafe = operation({
   },
 });
 
-/** The name is a part of the path, because versions up to 1.2.0 would ignore a parameter of `/safez`, and respond with 200. */
 function checkDomain(kind: FailureDomain["kind"], id: string): HttpOperation {
   const declared: HttpOperation = {
     id,

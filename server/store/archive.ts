@@ -54,7 +54,7 @@ export const archiveReportJson = v.object({
   problem: v.nullable(v.string()),
   /** For how long `problem` has lasted. */
   problemMs: v.exactOptional(natural),
-  /** The store has confirmed no restorable state of the cluster. `lagMs` is then very large, for nodes of 1.0.0. */
+  /** The store has confirmed no restorable state of the cluster. `lagMs` is then very large. */
   isEmpty: v.exactOptional(v.boolean()),
   /** The last time within `--keep` that cannot be restored, in milliseconds since 1970. An open gap has not ended at `toMs`. */
   gap: v.exactOptional(

@@ -101,10 +101,7 @@ export const restoredShardJson = namedObject("RestoredShard", {
   replicas: documented(natural, "The number of replicas that the keyspace asks for."),
   wanted: documented(frozenList(nodeIdField), "The nodes that get a replica."),
   voters: documented(frozenList(nodeIdField), "The nodes that have the data by now."),
-  deadlines: optionalField(
-    restoredDeadlinesJson,
-    "Missing after a dry run, and before version 1.2.0.",
-  ),
+  deadlines: optionalField(restoredDeadlinesJson, "Missing after a dry run."),
   warning: optionalField(
     v.string(),
     "With several shards, and without `wholeCut`: the risk for messages between them.",

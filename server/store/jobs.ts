@@ -63,7 +63,6 @@ export interface TakenJob {
   readonly token: string;
   /** 1 for the first taker. */
   readonly attempt: number;
-  /** Missing in the responses of older nodes. */
   readonly id?: string | undefined;
   /** The number of further tries. Missing if there is no limit. */
   readonly attemptsLeft?: number | undefined;
@@ -107,7 +106,6 @@ export type AddedAnswer = Result<{ readonly jobs: AddedJob[]; readonly revision:
 export const jobCounts = v.object({
   due: documented(natural, "Jobs that can be taken now, or wait for their turn in a group."),
   later: documented(natural, "Jobs that are taken, or wait for their time."),
-  // Left out by older versions.
   timeMs: optionalField(natural, "The time of the cluster, by which jobs are due."),
 });
 

@@ -222,11 +222,11 @@ export const keyspaceHealthJson = namedObject("KeyspaceHealth", {
   ),
   down: optionalField(
     frozenList(namedObject("DownNodes", { line: v.string(), nodes: nodeList })),
-    "Each problem or warning that calls nodes down, with these nodes. Absent in 1.0.0 and earlier.",
+    "Each problem or warning that calls nodes down, with these nodes.",
   ),
   lines: optionalField(
     frozenList(namedObject("FindingLine", { line: v.string(), findings: frozenList(findingJson) })),
-    "Each problem or warning that has a cause, with its findings. Absent in 1.1.0 and earlier.",
+    "Each problem or warning that has a cause, with its findings.",
   ),
 });
 export type KeyspaceHealth = ValueOf<typeof keyspaceHealthJson>;

@@ -169,8 +169,8 @@ export interface EachOptions extends OnceOptions {
 }
 
 /**
- * A key that begins with this text states a short life. The key itself says it and no header, because older nodes and
- * their rules for web pages accept every key.
+ * A key that begins with this text states a short life. The key itself says it and no header, because the key
+ * passes every proxy and every rule for web pages.
  */
 export const shortLifePrefix = "kv-10m-";
 

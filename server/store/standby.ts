@@ -92,7 +92,7 @@ export interface SourceInfo extends Omit<ValueOf<typeof sourceJson>, "members" |
 export interface FollowerRequest {
   /** The name of the standby for operators, such as `standby-1`. */
   readonly name: string;
-  /** The id of the standby's data directory. Standbys of older versions do not send it. */
+  /** The id of the standby's data directory. */
   readonly directory?: string | undefined;
   /** The IP address of the standby. Null if it is unknown. */
   readonly address: string | null;
@@ -131,7 +131,7 @@ export const followerJson = openObject({
 });
 export type FollowerInfo = ValueOf<typeof followerJson>;
 
-/** The header in which a standby sends the id of its data directory. Older sources ignore a header, but reject a parameter. */
+/** The header in which a standby sends the id of its data directory. */
 export const standbyDirectoryHeader = "X-KV-Standby-Directory";
 
 /** The name that selects one standby, even if others have the same `--nodeid`: `standby-1.3fa85f64`. */
@@ -201,7 +201,6 @@ const streamFields = {
   revision: indexField,
   lagEntries: documented(natural, "Entries up to `sourceRevision` that are not applied here."),
   lagMs: documented(lagMs, "Time since it had the newest state. Null: never since the start."),
-  // Nodes of earlier versions do not send it.
   lagKnown: optionalField(v.boolean(), "False if the source may have more than `sourceRevision`."),
   receivedBytes: natural,
   copies: documented(natural, "Copies of the whole state since the start of the process."),

@@ -226,7 +226,7 @@ export const statusFields = {
   version: v.string(),
   gitCommit: documented(
     v.optional(nullableText),
-    "The commit that the program was built from. Null if it is unknown. Versions before 1.0.0 do not send it.",
+    "The commit that the program was built from. Null if it is unknown.",
   ),
   uptimeSeconds: v.number(),
   disk: documented(
@@ -237,5 +237,5 @@ export const statusFields = {
 };
 type StatusJson = ValueOf<v.ObjectSchema<typeof statusFields, undefined>>;
 
-/** The route adds `access`. Older versions leave `differing` out. */
+/** The route adds `access`. */
 export type Status = Omit<StatusJson, "access" | "differing"> & Partial<StatusJson>;

@@ -137,7 +137,7 @@ export function rightsIn(fields: Fields, source: RightsSource): Rights {
     ...ofDefault,
     ...(Object.keys(keyspaces).length > 0 && { keyspaces }),
     ...(fields.boolean("monitor", false) && { monitor: true }),
-    // Nodes up to 1.1.0 ignore `backup`. They list and revoke a token only if they know one of its rights.
+    // The right for backups includes the right to monitor.
     ...(fields.boolean("backup", false) && { monitor: true, backup: true }),
     ...(fields.boolean("admin", false) && { admin: true }),
   };

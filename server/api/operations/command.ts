@@ -134,8 +134,6 @@ interface SendingCommand<
   /** Fields of the request that follow from the fields that only the command has. */
   derived?(values: ValuesOf<Set & More>): Partial<ValuesOf<Set>>;
   reply(answer: v.InferOutput<Answer>, values: ValuesOf<Set & More>): ReplyForms;
-  /** A better sentence for a failure, such as one of an older node. Null keeps the node's own. */
-  explain?(failure: Failure): string | null;
 }
 
 /** No fields. */
@@ -170,8 +168,7 @@ function commandOf(
       const idempotencyKey = values["idempotencyKey"] as string | undefined;
       const all = { ...values, ...command.derived?.(values) };
       const result = await sendOperation(store, sent, all, { signal, idempotencyKey });
-      if (result.ok) return command.reply(result.answer, values);
-      return { ...result, detail: command.explain?.(result) ?? result.detail };
+      return result.ok ? command.reply(result.answer, values) : result;
     },
   };
 }

@@ -9,7 +9,7 @@
  *   4. The tables of the node take the rows, and skip its own entries up to that index (`RowFollower`).
  *
  * So the tables always have a committed state, and never go back. A copy counts from the time of its question, as the state of a
- * replica does (`freshness.ts`), and the same rules decide about tokens and deletions. Versions up to 1.1.0 reject the question.
+ * replica does (`freshness.ts`), and the same rules decide about tokens and deletions.
  */
 
 import { Buffer } from "node:buffer";

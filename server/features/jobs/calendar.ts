@@ -17,8 +17,8 @@ const fieldMaxima = [59, 59, 23, 31, 12, 7];
 
 const fieldsOf = (cron: string): string[] => cron.trim().split(/\s+/);
 
-/** Writes each `N/step` as `N-MAX/step`, which is its meaning in cron-parser. Nodes of version 1.1.0 read only the second form. */
-export function withRanges(cron: string): string {
+/** Writes each `N/step` as `N-MAX/step`, which is its meaning in cron-parser. */
+function withRanges(cron: string): string {
   const fields = fieldsOf(cron);
   const ranged = fields.map((field, at) =>
     field.replaceAll(/(?<=^|,)\w+(?=\/)/g, `$&-${fieldMaxima.at(at - fields.length)}`),

@@ -22,7 +22,7 @@ import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { ofQueue } from "./fields.ts";
 import { setConcurrency } from "./job-concurrency.ts";
 import { cancelJob, retryJobs, setLimit, setPause } from "./job-control.ts";
-import { limitText, nodeWithoutTurnsText, olderNodeText, withOlderNodes } from "./job-text.ts";
+import { limitText } from "./job-text.ts";
 import { accessTo } from "./queue-access.ts";
 
 const changed = writtenKind(
@@ -34,7 +34,6 @@ const changed = writtenKind(
 const changing = (name: string, help: string, done: string) => ({
   name,
   help,
-  explain: olderNodeText,
   reply: (answer: { revision: number }) => reply(`${done}, revision ${answer.revision}`, answer),
 });
 
@@ -72,7 +71,6 @@ export const cancelJobOperation = operation({
       running: "also cancel a job that a worker has",
       finished: "also free the id of a finished job, and delete its result",
     },
-    explain: olderNodeText,
     reply: (answer) =>
       answer.cancelled
         ? reply(`cancelled, revision ${answer.revision}`, answer, {
@@ -132,7 +130,7 @@ export const retryCommand = ownCommand({
         { queue, id, before },
         { signal },
       );
-      if (!done.ok && retried === 0) return withOlderNodes(done);
+      if (!done.ok && retried === 0) return done;
       if (!done.ok)
         return partlyApplied(done, `${counted(retried, "job was", "jobs were")} retried`);
       retried += done.answer.retried;
@@ -187,7 +185,6 @@ export const limitQueue = operation({
     example: "job limit mail 100 1m",
     fields: { max: withTraits(takesMax, { label: "MAX" }) },
     words: ["queue", "max", "per"],
-    explain: olderNodeText,
     reply: (answer, { max, per }) =>
       reply(`at most ${limitText({ max, perMs: per })}, revision ${answer.revision}`, answer),
   },
@@ -248,7 +245,7 @@ export const concurrencyCommand = ownCommand({
     const done = await (max === null
       ? sendOperation(store, unlimitConcurrency, { queue }, { signal })
       : sendOperation(store, limitConcurrency, { queue, max }, { signal }));
-    if (!done.ok) return { ...done, detail: nodeWithoutTurnsText(done) ?? done.detail };
+    if (!done.ok) return done;
     const jobs = max === null ? "any number of jobs" : `at most ${counted(max, "job", "jobs")}`;
     return reply(`${jobs} at a time, revision ${done.answer.revision}`, done.answer);
   },

@@ -137,7 +137,7 @@ export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): Job
     const isEndless = suspension !== undefined && parts.dueMs === neverMs;
     return { ...common, ...shown, priority, dueInMs: isEndless ? undefined : dueInMs };
   }
-  // Older versions have stored nothing about a failure.
+  // A stored job may have failed before failures were recorded.
   if (failure === undefined) return job.place === "done" ? common : { ...common, state: "failed" };
   const { attempts, priority, atMs, hasLeaseEnded } = failure;
   const ending = { ...reasonIn(state, hasLeaseEnded), endedAtMs: atMs };

@@ -1,43 +1,11 @@
 /** Jobs, queues and schedules as the commands print them. Ids, errors, names and values come from programs, so they are escaped. */
 
 import { Buffer } from "node:buffer";
-import type { Failure } from "../../store/failure.ts";
 import { counted } from "../../store/format/counted.ts";
 import { reply, type ReplyForms, type Table } from "../../store/format/reply-forms.ts";
 import { renderKey, renderLine, renderListedValue } from "../../store/format/terminal-text.ts";
 import { renderTime } from "../../store/format/time-text.ts";
 import type { JobInfo } from "./job-info.ts";
-
-/** Nodes before 1.1.0 take `QUEUE/status` for `QUEUE/TOKEN`. A command has checked its words, so these errors have no other cause. */
-const olderTexts =
-  /^`\w+` is not a known field here|^there is no parameter|^the path does not name a job|^`then\[0\]\.op` is "finishJob"/;
-
-/** The first release with each field that nodes of 1.1.0 do not know. */
-const releasesOfFields: ReadonlyMap<unknown, string> = new Map([
-  ...["idUntil", "running", "finished"].map((field) => [field, "1.2.0"] as const),
-  ...["group", "groupMax"].map((field) => [field, "1.4.0"] as const),
-]);
-
-/** Null unless the node has rejected the request because its version is older. */
-export const olderNodeText = ({ code, detail, field }: Failure): string | null =>
-  code === "method_not_allowed" || (code === "bad_request" && olderTexts.test(detail))
-    ? `this command or one of its flags needs nodes of version ${releasesOfFields.get(field) ?? "1.1.0"} or later; upgrade the nodes`
-    : null;
-
-/** Does what `olderNodeText` does, for a request that nodes of version 1.1.0 reject too. */
-export const nodeWithoutTurnsText = (failure: Failure): string | null =>
-  olderNodeText(failure)?.replace("1.1.0", "1.2.0") ?? null;
-
-export const withOlderNodes = (failure: Failure): Failure => ({
-  ...failure,
-  detail: olderNodeText(failure) ?? failure.detail,
-});
-
-/** Does what `withOlderNodes` does, for a request that all nodes before 1.4.0 reject. */
-export const withNodesWithoutSteps = (failure: Failure): Failure => ({
-  ...failure,
-  detail: olderNodeText(failure)?.replace(/1\.\d\.0/, "1.4.0") ?? failure.detail,
-});
 
 interface Content {
   readonly value?: string | undefined;

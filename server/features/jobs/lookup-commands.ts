@@ -12,15 +12,7 @@ import { nothing, reply, type ReplyForms } from "../../store/format/reply-forms.
 import { renderLine, renderValue } from "../../store/format/terminal-text.ts";
 import { ofQueue, waitHelp } from "./fields.ts";
 import { listedStates, type JobInfo } from "./job-info.ts";
-import {
-  bytesIn,
-  factsReply,
-  jobFacts,
-  jobLine,
-  jobsTable,
-  uniqueIdRemark,
-  withOlderNodes,
-} from "./job-text.ts";
+import { bytesIn, factsReply, jobFacts, jobLine, jobsTable, uniqueIdRemark } from "./job-text.ts";
 import { getJob, listedJobsMax, listJobsOperation, stateField } from "./lookup-operations.ts";
 
 function resultReply(job: JobInfo): ReplyForms {
@@ -54,7 +46,7 @@ const getCommand = ownCommand({
       const waitMs = Math.min(leftMs, waitMsMax);
       const part = { queue, id, wait: waitMs === 0 ? undefined : waitMs };
       const found = await sendOperation(store, getJob, part, { signal, waitMs });
-      if (!found.ok) return withOlderNodes(found);
+      if (!found.ok) return found;
       const { job } = found.answer;
       if (job === null)
         return nothing("no job has this id, or it has ended and is not kept", { job });
@@ -86,7 +78,7 @@ const listCommand = ownCommand({
       while (jobs.length < limit) {
         const page = { queue, state, after, limit: Math.min(listedJobsMax, limit - jobs.length) };
         const listed = await sendOperation(store, listJobsOperation, page, { signal });
-        if (!listed.ok) return withOlderNodes(listed);
+        if (!listed.ok) return listed;
         jobs.push(...listed.answer.jobs);
         if (listed.answer.next === null) break;
         after = listed.answer.next;

@@ -12,7 +12,7 @@ import { clocksOf } from "../../store/job-surroundings.ts";
 import { cursorField, nextCursor, ofQueue } from "./fields.ts";
 import { infoOf, jobInfo, listedStates } from "./job-info.ts";
 import { awaitJobEnd } from "./job-lookup.ts";
-import { factsReply, limitText, olderNodeText } from "./job-text.ts";
+import { factsReply, limitText } from "./job-text.ts";
 import { findNewestJob } from "./named-jobs.ts";
 import { accessTo } from "./queue-access.ts";
 import { listJobs, statusOf } from "./queue-survey.ts";
@@ -95,7 +95,6 @@ export const queueStatus = operation({
   command: {
     name: "job status",
     help: "Count the jobs by state, and show the pause and the rate limit",
-    explain: olderNodeText,
     reply(status) {
       const { due, delayed, taken, failed, oldestDueMs, paused, limit } = status;
       const facts = {

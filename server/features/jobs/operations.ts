@@ -33,7 +33,6 @@ import {
   waitHelp,
 } from "./fields.ts";
 import { jobsOf } from "./job-queues.ts";
-import { olderNodeText } from "./job-text.ts";
 import { lookupCommands } from "./lookup-commands.ts";
 import { lookupOperations } from "./lookup-operations.ts";
 import { accessTo } from "./queue-access.ts";
@@ -53,9 +52,8 @@ import {
 const addedJob = namedObject("AddedJob", {
   token: documented(v.nullable(v.string()), "`null` if the id is taken."),
   revision: natural,
-  // Older versions leave out both.
-  id: v.optional(v.string()),
-  added: optionalField(v.boolean(), "False if the id is taken."),
+  id: v.string(),
+  added: documented(v.boolean(), "False if the id is taken."),
   uniqueId: optionalField(
     v.string(),
     "With `idUntil`: names the added job, or the job that holds the id.",
@@ -76,7 +74,7 @@ const addJob = operation({
     const job = newJobOf(queue, fields);
     const done = "ok" in job ? job : await jobsOf(call).add(queue, [job], call.once);
     if (!done.ok) return done;
-    const { token = null, id, uniqueId } = done.jobs[0] ?? {};
+    const { token = null, id = "", uniqueId } = done.jobs[0] ?? {};
     return { ok: true, token, revision: done.revision, id, added: token !== null, uniqueId };
   },
   command: {
@@ -96,10 +94,9 @@ const addJob = operation({
       group: "groups take turns, and the jobs of a group are taken in their order",
       groupMax: "start the job only while fewer than N earlier jobs of its group are unfinished",
     },
-    explain: olderNodeText,
     reply(added, { id }) {
-      if (added.added === false) return reply("not added: the id is taken", added);
-      const remark = id === undefined && added.id !== undefined ? `id ${added.id}` : null;
+      if (!added.added) return reply("not added: the id is taken", added);
+      const remark = id === undefined ? `id ${added.id}` : null;
       return reply(`added, revision ${added.revision}`, added, { remark });
     },
   },

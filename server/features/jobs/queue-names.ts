@@ -11,7 +11,7 @@ const pageQueuesMax = 100;
 
 const requested = new WeakMap<JobReplica, Map<string, null>>();
 
-/** Remembers that a request has named a queue, because the index lacks the jobs that version 1.0.0 has stored. */
+/** Remembers that a request has named a queue, because the index lacks the jobs that were stored before it existed. */
 export function noteQueue(replica: JobReplica, queue: string): void {
   const names = requested.get(replica);
   if (names === undefined) requested.set(replica, new Map([[queue, null]]));

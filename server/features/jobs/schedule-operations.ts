@@ -23,14 +23,7 @@ import { renderKey, renderLine } from "../../store/format/terminal-text.ts";
 import { checkCron, type Timing } from "./calendar.ts";
 import { contentFlags, cursorField, nextCursor, ofQueue } from "./fields.ts";
 import { contentJson, contentProperties } from "./job-info.ts";
-import {
-  contentText,
-  dateText,
-  nodeWithoutTurnsText,
-  olderNodeText,
-  periodText,
-  withOlderNodes,
-} from "./job-text.ts";
+import { contentText, dateText, periodText } from "./job-text.ts";
 import { accessTo } from "./queue-access.ts";
 import { changeSchedule, listSchedules } from "./schedules.ts";
 
@@ -157,8 +150,6 @@ export const putSchedule = operation({
       ] as const;
       return { at: "timeZone", problem };
     },
-    explain: (failure) =>
-      (failure.field === "overlap" ? nodeWithoutTurnsText : olderNodeText)(failure),
     reply: (answer) =>
       reply(
         `scheduled, next at ${dateText(answer.nextAtMs)}, revision ${answer.revision}`,
@@ -187,7 +178,6 @@ export const deleteSchedule = operation({
     help: "Delete a schedule; its jobs stay",
     example: "job unschedule mail digest",
     words: ["queue", "name"],
-    explain: olderNodeText,
     reply: (answer) =>
       answer.deleted
         ? reply(`unscheduled, revision ${answer.revision}`, answer)
@@ -258,7 +248,7 @@ export const schedulesCommand = ownCommand({
     let after: string | undefined;
     do {
       const page = await sendOperation(store, listSchedulesOperation, { queue, after }, { signal });
-      if (!page.ok) return withOlderNodes(page);
+      if (!page.ok) return page;
       for (const schedule of page.answer.schedules) byName.set(schedule.name, schedule);
       after = page.answer.next ?? undefined;
     } while (after !== undefined);

@@ -56,7 +56,7 @@ import {
   jobIdsOf,
   putJobInTurn,
 } from "../../store/new-jobs.ts";
-import { occurrenceAfter, withRanges, type Timing } from "./calendar.ts";
+import { occurrenceAfter, type Timing } from "./calendar.ts";
 import { findJob } from "./job-lookup.ts";
 import { remove } from "./job-moves.ts";
 import type { QueueAccess } from "./queue-access.ts";
@@ -331,16 +331,6 @@ const owing: Failure = {
     "the times are new, but missed occurrences of the old times still wait for their jobs; let a worker take them first, or drop them with `unschedule`",
   outcome: "not_applied",
 };
-
-/** Whether nodes of version 1.1.0 would misread the schedule. */
-const needsTurns = ({ overlap, timing }: Pick<Schedule, "overlap" | "timing">): boolean =>
-  !overlap || ("cron" in timing && withRanges(timing.cron) !== timing.cron);
-
-/** Whether nodes of version 1.1.0 would misread the schedule with this state. */
-export function isNewerSchedule(state: Uint8Array): boolean {
-  const own = v.safeParse(ownFields, decodeJson(state));
-  return own.success && (needsTurns(own.output) || progressIn(state).heldMs !== undefined);
-}
 
 /** Whether a schedule is due, and its next two occurrences are also successive occurrences of `timing`. */
 const isContinuedBy = (timing: Timing, stored: StoredSchedule, wallMs: number): boolean =>

@@ -36,7 +36,7 @@ import { lostJob, unknownJob } from "../../store/jobs.ts";
 import { idInKeys } from "../../store/new-jobs.ts";
 import { ofQueue } from "./fields.ts";
 import { contentProperties } from "./job-info.ts";
-import { contentText, dateText, withNodesWithoutSteps } from "./job-text.ts";
+import { contentText, dateText } from "./job-text.ts";
 import { findNewestJob } from "./named-jobs.ts";
 import { accessTo, type QueueAccess } from "./queue-access.ts";
 import { valueJsonIn } from "./signal-value.ts";
@@ -137,7 +137,7 @@ export const stepsCommand = ownCommand({
   isWrite: false,
   async run(store, { queue, id }, signal) {
     const found = await sendOperation(store, getSteps, { queue, id }, { signal });
-    if (!found.ok) return withNodesWithoutSteps(found);
+    if (!found.ok) return found;
     const { records, wallMs } = found.answer;
     const rows = summariesOf(records, wallMs, dateText).map((step) => [
       step.storedMs === undefined ? "" : dateText(step.storedMs),
@@ -230,7 +230,7 @@ export const signalCommand = ownCommand({
       return notApplied(badRequest(detail, "value"));
     }
     const done = await sendOperation(store, signalJob, { ...named, value }, { signal });
-    if (!done.ok) return withNodesWithoutSteps(done);
+    if (!done.ok) return done;
     return done.answer.first
       ? reply(`signalled, revision ${done.answer.revision}`, done.answer)
       : nothing("not signalled: the job has had a signal or a timeout of this name", done.answer);

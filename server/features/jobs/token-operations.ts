@@ -22,7 +22,6 @@ import {
 import { reply } from "../../store/format/reply-forms.ts";
 import { delayHelp, jobLease, ofQueue, ttlHelp } from "./fields.ts";
 import { jobsOf } from "./job-queues.ts";
-import { withOlderNodes } from "./job-text.ts";
 
 export const tokenOfJob = withTraits(
   v.pipe(
@@ -191,7 +190,7 @@ export const finishCommand = ownCommand({
     const done = await (result === undefined
       ? sendOperation(store, finishJob, { queue, token }, { signal })
       : sendOperation(store, finishWithResult, {}, { signal, ...jsonContent({ then }) }));
-    if (!done.ok) return withOlderNodes(done);
+    if (!done.ok) return done;
     const { revision } = done.answer;
     return reply(`finished, revision ${revision}`, { finished: true, revision });
   },
@@ -214,7 +213,7 @@ export const backCommand = ownCommand({
   async run(store, { untried, ...values }, signal) {
     const tried = untried === true ? false : undefined;
     const done = await sendOperation(store, giveJobBack, { ...values, tried }, { signal });
-    if (!done.ok) return withOlderNodes(done);
+    if (!done.ok) return done;
     const moved = done.answer;
     return reply(moved.token === null ? "failed: it has no try left" : "given back", moved);
   },
@@ -229,7 +228,7 @@ export const failCommand = ownCommand({
   isWrite: true,
   async run(store, values, signal) {
     const done = await sendOperation(store, giveJobBack, { ...values, retry: false }, { signal });
-    if (!done.ok) return withOlderNodes(done);
+    if (!done.ok) return done;
     return reply(`failed, revision ${done.answer.revision}`, done.answer);
   },
 });

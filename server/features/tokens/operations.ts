@@ -173,8 +173,6 @@ const keyRightsIn = (flags: KeyFlags): KeyRights =>
     keyActions.map((action) => [action, flags[`${action}All`] ? [""] : flags[action]]),
   );
 
-const backupUnknown = "the node does not know --backup; upgrade all nodes, and make a new token";
-
 const createCommand = ownCommand({
   name: "token create",
   help: "Make a token, which is shown only once",
@@ -230,16 +228,12 @@ const createCommand = ownCommand({
     const text = newTokenText((count) => store.random.bytes(count));
     const own = { id: idIn(text) ?? "", sha256: hashOf(text).toString("hex") };
     const asked = { name, ttl, rights, ...own };
-    // After the first token, this client may have no access any more.
-    const older = backup ? await olderNodesWarning(store) : undefined;
     let sent = await sendOperation(store, createToken, asked);
     // A node of 1.4.0 knows only the empty prefix for all keys.
     if (!sent.ok && /^rights\..*\b(?:write|read|watch)$/.test(sent.field ?? "")) {
       const json = { ...asked, ttl: ttl === undefined ? undefined : `${ttl}ms` };
       sent = await sendOperation(store, createToken, asked, jsonContent(json));
     }
-    if (!sent.ok && backup && sent.detail.includes("is empty; give a right"))
-      return { ...sent, detail: backupUnknown };
     if (!sent.ok) return sent;
     const { waitingFor, sameName = [], ...token } = sent.answer;
     const remarks = [
@@ -247,26 +241,13 @@ const createCommand = ownCommand({
       ...waitingLines(waitingFor),
       ...wideLines(token.rights),
     ];
-    const warnings = [
-      backup && !token.rights.backup ? `warning: ${backupUnknown}` : older,
-      replacementAdvice(sameName),
-    ].filter((each) => each !== undefined);
     const json = { ...printed(token), token: text, waitingFor };
     return reply(text, json, {
       remark: remarks.join("\n"),
-      warning: warnings.join("\n") || undefined,
+      warning: replacementAdvice(sameName),
     });
   },
 });
-
-/** The right for backups came with the same version as the feature `deadlines`. */
-async function olderNodesWarning(store: CommandStore): Promise<string | undefined> {
-  const found = await store.status();
-  if (!found.ok || found.status.features?.includes("deadlines")) return undefined;
-  if (found.status.members.every(({ featuresOf }) => featuresOf !== undefined))
-    return "warning: if the cluster goes back to 1.1.0, its nodes treat --backup as --monitor";
-  return "warning: not all nodes are known to run 1.2.0 or later, and older nodes treat --backup as --monitor; upgrade them before you use this token (kv status names them)";
-}
 
 /** Names ids, because a revocation by name would end the new token too. */
 function replacementAdvice(ids: readonly string[]): string | undefined {

@@ -1,7 +1,7 @@
 /**
  * The prompt of a node prints more of a row than the public headers have: whether the row has a content type at all, and the
  * revision and the expiry of a row that `getdel` has deleted. So the prompt sends this header, and the response has the row
- * without key and value in it. The header also passes the relay. Nodes of 1.0.0 ignore it.
+ * without key and value in it. The header also passes the relay.
  */
 
 import type { Row } from "../../state/commands/row.ts";
