@@ -18,13 +18,10 @@ import {
 } from "./state/commands/transaction.ts";
 import { requestKeyBytesMax, ttlMsMax, waitMsMax } from "./state/commands/command.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "./state/commands/row.ts";
-import { deadlinesMax, expiredPerEntry } from "./state/rows/deadlines.ts";
-import {
-  onceResultBytesMax,
-  requestsBytesMax,
-  requestsMax,
-  smallResultBytesMax,
-} from "./state/keys/once.ts";
+import { deadlinesMax } from "./state/earlier/deadline-limit.ts";
+import { requestsMax } from "./state/earlier/earlier-requests.ts";
+import { expiredPerEntry } from "./state/rows/deadlines.ts";
+import { onceResultBytesMax, requestsBytesMax, smallResultBytesMax } from "./state/keys/once.ts";
 import { requestKeptMs, shortRequestKeptMs } from "./state/keys/stored-requests.ts";
 
 import type { RaftOptions } from "./raft/raft.ts";

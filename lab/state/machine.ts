@@ -23,6 +23,7 @@ import { WatchedRows, type ChangeSink } from "../../server/state/keys/changes.ts
 import type { LeaseContent } from "../../server/state/rows/leased-keys.ts";
 import type { QueryResult, CommandResult, Query } from "../../server/state/commands/command.ts";
 import type { Row } from "../../server/state/commands/row.ts";
+import { rulesIn } from "../../server/state/rules.ts";
 import { execute } from "../../server/state/keys/execute.ts";
 import type {
   RequestReader,
@@ -549,8 +550,11 @@ export class SimMachine implements StateMachine {
     const trial = this.#version === "newer" ? readTrial(entry) : null;
     const requests = this.#requests;
     if (trial !== null) {
-      const features = new Set(["result-codes"] as const);
-      return execute(watched, requests, { command: trial, entry, features });
+      return execute(watched, requests, {
+        command: trial,
+        entry,
+        rules: rulesIn({ features: ["result-codes"] }),
+      });
     }
     const { configuration } = this.applied;
     const seriesTree = this.#seriesTree;

@@ -12,7 +12,7 @@ import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts"
 import { formedConfiguration, type Formed } from "../../server/replica/members/formation.ts";
 import { Backups, type BackupSource } from "../../server/replica/requests/backups.ts";
 import { featuresOfRelease } from "../../server/state/keys/known-features.ts";
-import { limitedDeadlinesOf } from "../../server/state/keys/port.ts";
+import { limitedDeadlinesOf } from "../../server/state/earlier/deadline-limit.ts";
 import type { Query, QueryResult } from "../../server/state/commands/command.ts";
 import type { Suspect } from "../../storage/directory/group-files.ts";
 import { LogDamaged } from "../../storage/log/damage.ts";

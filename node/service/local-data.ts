@@ -8,7 +8,7 @@ import type { ObjectHost } from "../../client/objects/object-host.ts";
 import { shardOfKey } from "../../client/wire/shard-key.ts";
 import { layoutOf, type FoundKeyspace } from "../../server/state/catalog/catalog-table.ts";
 import type { Shard } from "../../server/state/catalog/catalog.ts";
-import { deadlinesMax } from "../../server/state/rows/deadlines.ts";
+import { deadlinesMax } from "../../server/state/earlier/deadline-limit.ts";
 import { rangeOf } from "../../server/store/options.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { LocalReader } from "../running/replica-keeper.ts";

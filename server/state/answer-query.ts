@@ -3,11 +3,11 @@
 import type { Query, QueryResult } from "./commands/command.ts";
 import { resultBytesMax } from "./commands/transaction.ts";
 import type { Index } from "../raft/entry.ts";
-import { noFeatures } from "./keys/known-features.ts";
 import { count, list } from "./keys/listing.ts";
 import { rowsShownBy } from "./rows/past-dates.ts";
 import { Overlay, type ReadTimer, type Rows } from "./rows/rows.ts";
 import { transact } from "./keys/transact.ts";
+import { newestRules } from "./keys/newest-rules.ts";
 import { seriesNamesIn } from "./series/series-names.ts";
 import { lookUpSeries } from "./series/series-reading.ts";
 import { IndexView, readsIndex } from "./indexes/index-view.ts";
@@ -42,7 +42,7 @@ export function answerQuery(
         resultBytesMax: bytesMax ?? resultBytesMax,
         countsKeys: bytesMax !== undefined,
         // No feature changes the result of a read.
-        features: noFeatures,
+        rules: newestRules,
       };
       return { type: "transaction", result: transact(rows, query.reads, options) };
     }

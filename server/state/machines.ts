@@ -8,7 +8,7 @@
  *                        └─ 4 ─► the indexes   `index-machine.ts`
  *
  * All machines have their rows in the same table. So one hash covers all of them, and snapshots, backups and
- * standbys contain them without knowing them.
+ * standbys contain them without knowing them. An entry is applied by the `Rules` of its configuration (`rules.ts`).
  *
  * A new machine takes the next number. A version that does not know the number stops before the entry, so the
  * machine needs a feature (`server/replica/members/features.ts`), and commands are refused until it is in force.
@@ -37,7 +37,6 @@ import type { SeriesCommand } from "./commands/series.ts";
 import type { Configuration } from "../raft/configuration.ts";
 import type { LogEntry } from "../raft/entry.ts";
 import { execute } from "./keys/execute.ts";
-import { featuresIn, type Features } from "./keys/known-features.ts";
 import { commandOf, NewerEntry } from "./keys/newer-entry.ts";
 import { executeOnce } from "./keys/once.ts";
 import type { Rows } from "./rows/rows.ts";
@@ -50,7 +49,8 @@ import {
   type WriteEffect,
 } from "./keys/write-effect.ts";
 import { treeLimits, type TreeLimits } from "./series/pending-values.ts";
-import { runSeriesCommand } from "./series/series.ts";
+import { newestRules, type Rules } from "./keys/newest-rules.ts";
+import { rulesIn } from "./rules.ts";
 import { decodeIndexCommand } from "./commands/field-index.ts";
 import { indexListIn } from "./indexes/index-list.ts";
 import { runIndexCommand } from "./indexes/index-machine.ts";
@@ -72,7 +72,7 @@ export interface MachineState {
 /** The bytes of a command are given without its header. */
 interface Machine {
   /** Throws `NewerEntry` if only a later version knows the command. */
-  readonly execute: (state: MachineState, entry: LogEntry) => CommandResult;
+  readonly execute: (state: MachineState, entry: LogEntry, rules: Rules) => CommandResult;
   /** Whether only a later version knows the command that begins at `start`. */
   readonly isNewer: (data: Uint8Array, start: number) => boolean;
   /** The effect of a request on the size of the data. Only a chain of batches has more than one command. */
@@ -82,23 +82,23 @@ interface Machine {
 }
 
 const keys: Machine = {
-  execute({ rows, watched, requests, configuration, indexWork: work = new IndexWork() }, entry) {
+  execute({ rows, watched, requests, indexWork: work = new IndexWork() }, entry, rules) {
     const command = commandOf(entry);
     if (command.op === "refused") return command;
-    const features = featuresIn(configuration);
-    watched.deadlines.isLimited = !features.has("unlimited-expiry");
     const { indexes } = indexListIn(rows);
     const indexed =
       indexes.length === 0
         ? null
         : new IndexedValues(watched, { rows, revision: entry.index, indexes, work });
-    const result = execute(indexed ?? watched, requests, { command, entry, features });
+    const result = execute(indexed ?? watched, requests, { command, entry, rules });
     indexed?.finish();
     return result;
   },
   isNewer: isNewerCommand,
   effectOf: (state, commands) =>
-    commands.some(takesRoom) ? effectOfWrite(state, commands) : noEffect,
+    commands.some(takesRoom)
+      ? effectOfWrite(state, commands, rulesIn(state.applied.configuration))
+      : noEffect,
   isRepeatable,
 };
 
@@ -112,12 +112,11 @@ function effectOfDeletion(commands: readonly Uint8Array[]): WriteEffect {
 }
 
 const series: Machine = {
-  execute({ rows, requests, configuration, seriesTree = treeLimits }, entry) {
+  execute({ rows, requests, seriesTree: tree = treeLimits }, entry, rules) {
     const command = decodeSeriesCommand(entry.data, commandHeaderBytes);
     const { index, timeMs } = entry;
-    const features = featuresIn(configuration);
-    const tree = features.has("series-blocks") ? seriesTree : null;
-    const run = (inner: SeriesCommand) => runSeriesCommand(rows, inner, { index, timeMs, tree });
+    const run = (inner: SeriesCommand) =>
+      rules.runSeriesCommand(rows, inner, { index, timeMs, tree });
     rows.timeMs = timeMs;
     switch (command.op) {
       case "refused":
@@ -125,7 +124,7 @@ const series: Machine = {
       case "newer":
         throw new NewerEntry(index);
       case "once":
-        return executeOnce(requests, command, { index, timeMs, features, run });
+        return executeOnce(requests, command, { index, timeMs, rules, run });
       default:
         return run(command);
     }
@@ -149,9 +148,6 @@ const catalog: Machine = {
   isRepeatable: () => false,
 };
 
-/** Every version that knows indexes also knows `lasting-requests`. */
-const indexFeatures: Features = new Set(["lasting-requests"]);
-
 const fieldIndexes: Machine = {
   execute({ rows, requests, indexWork = new IndexWork() }, { data, index, timeMs }) {
     const command = decodeIndexCommand(data, commandHeaderBytes);
@@ -162,7 +158,7 @@ const fieldIndexes: Machine = {
     const whole = decodeOnce(data, commandHeaderBytes, () => command);
     if (whole.op === "refused") return whole;
     return whole.op === "once"
-      ? executeOnce(requests, whole, { index, timeMs, features: indexFeatures, run })
+      ? executeOnce(requests, whole, { index, timeMs, rules: newestRules, run })
       : run();
   },
   isNewer: (data, start) => decodeIndexCommand(data, start) === "newer",
@@ -190,7 +186,7 @@ export function applyCommand(state: MachineState, entry: LogEntry): CommandResul
   const { data } = entry;
   // The machine of the keys rejects an invalid header.
   const number = hasCommandHeader(data) ? machineIn(data) : machineNumbers.keys;
-  return machines[number].execute(state, entry);
+  return machines[number].execute(state, entry, rulesIn(state.configuration));
 }
 
 /** Whether the result of an entry is stored, because the command is executed at most once. */

@@ -30,7 +30,7 @@ import type { StoredVersion } from "./row-versions.ts";
 const nearRows = 128;
 
 export class TableDeadlines implements DeadlinesReader, RowIndexView {
-  isLimited = true;
+  countMax = Infinity;
   /** See `StateMachine.addedDeadlines`. */
   addedCount = 0;
   readonly #index: ExpiryIndex;

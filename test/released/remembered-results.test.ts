@@ -14,8 +14,9 @@ import {
   leaseKeysMax,
 } from "../../server/state/commands/transaction.ts";
 import { index } from "../../server/raft/entry.ts";
-import { deadlinesMax } from "../../server/state/rows/deadlines.ts";
+import { deadlinesMax } from "../../server/state/earlier/deadline-limit.ts";
 import { lineOf } from "../../server/state/jobs/step-pages.ts";
+import { rulesIn } from "../../server/state/rules.ts";
 import { execute } from "../../server/state/keys/execute.ts";
 import { rowOf } from "../../server/state/rows/rows.ts";
 import { scenario } from "../e2e/scope.ts";
@@ -107,7 +108,7 @@ function remembered(modules: typeof present, remembersCodes: boolean): Uint8Arra
       modules.execute(rows, requests, {
         command,
         entry: { index: index(at), timeMs: 1 },
-        features: new Set(remembersCodes ? ["result-codes"] : []),
+        rules: rulesIn({ features: remembersCodes ? ["result-codes"] : [] }),
       });
     };
     run(2, { op: "leaseGrant", ttlMs: 1_000 });

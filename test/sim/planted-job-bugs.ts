@@ -163,8 +163,8 @@ const bugs: readonly PlantedBug[] = [
     name: "steps reach a later job with the same id",
     aim: "step-losses",
     file: "server/state/jobs/single-jobs.ts",
-    find: "removePages(rows, queue, asked.id);",
-    replace: "void removePages;",
+    find: "rules.removePages(rows, queue, asked.id);",
+    replace: "void rules;",
   },
 ];
 

@@ -153,9 +153,9 @@ export const regressions: readonly Regression[] = [
   },
   {
     name: "a take keeps fields of a job that replicas of 1.0.0 drop",
-    file: "server/state/jobs/next-jobs.ts",
-    find: "hasJobOptions ? jobStateIn(row.value) : releasedStateIn(row.value)",
-    replace: "jobStateIn(row.value)",
+    file: "server/state/earlier/earlier-jobs.ts",
+    find: "  stateToTake: (bytes) => firstFields(fieldsOf(decodeJson(bytes))),\n",
+    replace: "",
     testFile: "test/server/state/earlier-jobs.test.ts",
     testName: "before job options, a take drops the error of a job",
   },

@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { must } from "../../server/base/assert.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { OnceCommand } from "../../server/state/commands/command.ts";
+import { rulesIn } from "../../server/state/rules.ts";
 import { execute } from "../../server/state/keys/execute.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import type { SqliteDatabase } from "../../storage/sqlite/port.ts";
@@ -47,7 +48,6 @@ function executeAll(path: string, count: number, commandAt: Commands): StateMeta
     const state = new CurrentState(database, statements, meta);
     // The time of a new log begins with the system clock.
     const entry = { index: index(meta.appliedIndex), timeMs: Date.now() };
-    state.rows.deadlines.isLimited = false;
     statements.begin.run();
     for (let at = 0; at < count;) {
       for (const end = Math.min(count, at + putsPerFlush); at < end; at++) {
@@ -55,7 +55,7 @@ function executeAll(path: string, count: number, commandAt: Commands): StateMeta
         execute(state.rows, state.requests, {
           entry,
           command,
-          features: new Set(["result-codes", "lasting-requests"]),
+          rules: rulesIn({ features: ["result-codes", "lasting-requests", "unlimited-expiry"] }),
         });
       }
       saveMeta(statements.saveMeta, state.freeze());

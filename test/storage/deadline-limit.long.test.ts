@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { TransactionOperation } from "../../server/state/commands/transaction.ts";
-import { deadlinesMax } from "../../server/state/rows/deadlines.ts";
+import { deadlinesMax } from "../../server/state/earlier/deadline-limit.ts";
 import { failing, none, withScene, type Scene } from "./store-scene.ts";
 
 const put = (key: string) =>

@@ -9,6 +9,7 @@ import type { Command } from "../../server/state/commands/command.ts";
 import { dateMsMin } from "../../server/state/commands/dates.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { TransactionOperation } from "../../server/state/commands/transaction.ts";
+import { rulesIn } from "../../server/state/rules.ts";
 import { execute } from "../../server/state/keys/execute.ts";
 import { leaseKey } from "../../server/state/rows/hidden-rows.ts";
 import { RowTable } from "../../storage/rows/row-table.ts";
@@ -143,11 +144,11 @@ function runSeed(pair: Pair, seed: number): number {
   const random = new Random(seed);
   const requests = new MapRequests();
   const leases: number[] = [];
-  const features = new Set(["result-codes"] as const);
+  const rules = rulesIn({ features: ["result-codes"] });
   let fullCount = 0;
   for (let at = 1; at <= 200; at++) {
     const command = drawnCommand(random, at, leases);
-    const execution = { command, entry: { index: index(at), timeMs: at }, features };
+    const execution = { command, entry: { index: index(at), timeMs: at }, rules };
     const expected = execute(pair.model, requests, execution);
     assert.equal(execute(pair.table, requests, execution), expected, `seed ${seed}, entry ${at}`);
     if (expected.op === "expired" && expected.keys.length >= 400) fullCount++;

@@ -7,6 +7,7 @@ import * as assert from "uvu/assert";
 import { count, list } from "../../server/state/keys/listing.ts";
 import { fingerprintBytes, type PlainCommand } from "../../server/state/commands/command.ts";
 import type { Row } from "../../server/state/commands/row.ts";
+import { rulesIn } from "../../server/state/rules.ts";
 import { execute } from "../../server/state/keys/execute.ts";
 import { requestKnownMs } from "../../server/state/keys/stored-requests.ts";
 import type { KeyValueStore } from "../../storage/state/key-value-store.ts";
@@ -120,7 +121,7 @@ test("any writes between the parts of transactions leave what they leave on rows
         const command = random.float() < 0.1 ? ({ op: "expire" } as const) : repeatable;
         const timeMs = Math.floor((at * requestKnownMs) / 40);
         const entry = { index: index(at), timeMs };
-        const expected = execute(model, requests, { command, entry, features: new Set() });
+        const expected = execute(model, requests, { command, entry, rules: rulesIn(null) });
         assert.equal(scene.do(command, timeMs), expected, `seed ${seed}, ${at}`);
         const [result] = expected.op === "transaction" ? expected.results : [];
         if (result?.op === "leaseGrant") granted.push(result.lease);

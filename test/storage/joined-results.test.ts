@@ -8,6 +8,7 @@ import { Random } from "../raft/random.ts";
 import type { Command } from "../../server/state/commands/command.ts";
 import { transactionOf, type TransactionCommand } from "../../server/state/commands/transaction.ts";
 import { encodeResult } from "../../server/state/commands/result-codec.ts";
+import { rulesIn } from "../../server/state/rules.ts";
 import { execute } from "../../server/state/keys/execute.ts";
 import { partKey } from "../../server/state/keys/joined-results.ts";
 import { dayLife, requestCount, requestKeptMs } from "../../server/state/keys/stored-requests.ts";
@@ -93,8 +94,8 @@ test("joining changes no response, over lost entries, reused keys, flushes, rest
       const compare = (command: Command): void => {
         const result = scene.do(command, timeMs);
         const entry = { index: scene.store.applied.appliedIndex, timeMs };
-        const unjoined = new Set(["result-codes", "lasting-requests"] as const);
-        const apart = { command, entry, features: unjoined };
+        const unjoined = rulesIn({ features });
+        const apart = { command, entry, rules: unjoined };
         const [found, expected] = [result, execute(rows, requests, apart)].map((each) =>
           each.op === "mismatch" ? each.why : Buffer.from(encodeResult(each)).toString("hex"),
         );

@@ -12,8 +12,10 @@ import {
   type PlainCommand,
 } from "../../server/state/commands/command.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
+import { rulesIn } from "../../server/state/rules.ts";
 import { execute } from "../../server/state/keys/execute.ts";
-import { executeOnce, requestsMax } from "../../server/state/keys/once.ts";
+import { executeOnce } from "../../server/state/keys/once.ts";
+import { requestsMax } from "../../server/state/earlier/earlier-requests.ts";
 import {
   dayLife,
   requestCount,
@@ -87,7 +89,7 @@ test("the number of keys has no maximum", () => {
   executeOnce(requests, once("new"), {
     index: index(requestsMax + 1),
     timeMs: 1,
-    features: new Set(["lasting-requests"]),
+    rules: rulesIn({ features: ["lasting-requests"] }),
     run,
   });
   assert.is(requestCount(requests, dayLife.keys), requestsMax + 1);
@@ -160,7 +162,7 @@ test("the table answers as the store in memory does, over partial and failed flu
         const expected = execute(rows, requests, {
           command,
           entry,
-          features: new Set(["result-codes", "lasting-requests"]),
+          rules: rulesIn({ features: ["result-codes", "lasting-requests"] }),
         });
         const what = `seed ${seed}, entry ${entry.index}`;
         assert.is(result.op, expected.op, what);

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { limitedDeadlinesOf } from "../../server/state/keys/port.ts";
+import { limitedDeadlinesOf } from "../../server/state/earlier/deadline-limit.ts";
 import { useAllFeatures } from "./flipped-bits.ts";
 import { none, withScene } from "./store-scene.ts";
 

@@ -11,7 +11,9 @@ import {
   type PlainCommand,
 } from "../../server/state/commands/command.ts";
 import { valueBytesMax } from "../../server/state/commands/row.ts";
-import { executeOnce, requestsBytesMax, requestsMax } from "../../server/state/keys/once.ts";
+import { rulesIn } from "../../server/state/rules.ts";
+import { executeOnce, requestsBytesMax } from "../../server/state/keys/once.ts";
+import { requestsMax } from "../../server/state/earlier/earlier-requests.ts";
 import {
   dayLife,
   requestKeptMs,
@@ -140,7 +142,7 @@ test("before the feature, the number of what is remembered is bounded, the oldes
   };
   const requests = new MapRequests(Array.from({ length: requestsMax }, (_, at) => record(at + 1)));
   const run = (): CommandResult => ({ op: "delete", deleted: 0, revision: 1 as never });
-  executeOnce(requests, once("new"), { index: 1 as never, timeMs: 1, features: new Set(), run });
+  executeOnce(requests, once("new"), { index: 1 as never, timeMs: 1, rules: rulesIn(null), run });
   assert.is(requests.list.length, requestsMax);
   assert.is(must(requests.oldest(dayLife.keys), "there are many").number, 2);
 });

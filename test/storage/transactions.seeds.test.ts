@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { index } from "../../server/raft/entry.ts";
 import { fingerprintBytes, type Command } from "../../server/state/commands/command.ts";
 import type { Row } from "../../server/state/commands/row.ts";
+import { rulesIn } from "../../server/state/rules.ts";
 import { execute } from "../../server/state/keys/execute.ts";
 import { afterKey, prefixRange } from "../../server/state/commands/key-range.ts";
 import { count, list } from "../../server/state/keys/listing.ts";
@@ -101,7 +102,7 @@ test("any transactions, done once or as often as they come, do on SQLite what th
         const command = random.float() < 0.5 ? transaction : drawnOnce(random, transaction);
         const timeMs = Math.floor((at * requestKeptMs) / 8);
         const entry = { index: index(at), timeMs };
-        const expected = execute(model, requests, { command, entry, features: new Set() });
+        const expected = execute(model, requests, { command, entry, rules: rulesIn(null) });
         assert.equal(scene.do(command, timeMs), expected, `seed ${seed}, ${at}`);
         if (random.float() < 0.3) scene.store.flush();
         if (random.float() < 0.2) assertEqualStates(scene, rows, random);

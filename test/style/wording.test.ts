@@ -6,7 +6,7 @@ import { manualPages, withoutCode } from "./manual.ts";
 import { codeFiles, codeOnly, lineAt, type SourceFile } from "./source.ts";
 
 /** Its sentences are in stored data. */
-const frozen = "server/state/keys/released-sentences.ts";
+const frozen = "server/state/earlier/sentences.ts";
 
 interface Wording {
   /** A space stands for any white space. A capital letter marks the start of a sentence. */

@@ -29,7 +29,7 @@
  *   - Add its name and release to `firstReleases` (`state/keys/known-features.ts`), with a comment that says what it changes.
  *   - A leader asks `isActive(raft.configurations.newest.committed, name)` before it proposes an entry that
  *     needs the feature.
- *   - A state machine asks `featuresIn(configuration).has(name)` with its configuration as of the entry
+ *   - A state machine asks `rulesIn` (`server/state/rules.ts`) with its configuration as of the entry
  *     that it applies. That answer is part of the replicated state: no clock and no flag changes it.
  *   - Code that reads what is stored must accept both forms, because entries and rows from before the
  *     feature stay.

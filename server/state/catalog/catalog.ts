@@ -145,7 +145,7 @@ export interface CatalogNode {
   readonly replaced?: string | undefined;
   /** Self-repair neither replaces the node nor gives it replicas. Default: false. */
   readonly isInMaintenance?: boolean;
-  /** Leaders stay off the node. It counts only during maintenance, because version 1.0.0 ends that and keeps this field. */
+  /** Leaders stay off the node. It counts only during maintenance, because a stored catalog may have kept this field afterwards. */
   readonly evictsLeaders?: true | undefined;
 }
 

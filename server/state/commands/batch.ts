@@ -37,13 +37,12 @@ export interface ChainLink {
   readonly hasNext: boolean;
 }
 
-/** It needs the feature `batches`. */
 export interface BatchCommand extends ChainLink {
   readonly op: "batch";
   readonly transactions: readonly TransactionCommand[];
   /**
    * If a result of the entry before this one was too large, all transactions of this entry fail in the same way. The client
-   * retries that call alone, and later calls on its keys must not overtake it. It needs the feature `ordered-calls`.
+   * retries that call alone, and later calls on its keys must not overtake it.
    */
   readonly failsAfterLarge?: true;
 }
@@ -121,7 +120,7 @@ export function firstFollowed(
   return first;
 }
 
-/** Whether the transaction only adds one job, in the form that needs the feature `job-turns`. */
+/** Whether the transaction only adds one job, in the form that the state machine places. */
 const addsOneJob = ({ conditions, then, otherwise }: TransactionCommand): boolean =>
   conditions.length + then.length + otherwise.length === 1 &&
   then[0]?.op === "putJob" &&

@@ -48,7 +48,7 @@ export interface PutCommand {
   readonly ttlMs?: number;
 }
 
-/** Deletes overdue rows. No client can send it. Both optional fields need the feature `deadlines`. */
+/** Deletes overdue rows. No client can send it. */
 export interface ExpireCommand {
   readonly op: "expire";
   /** At most `namedKeysMax` different keys to check. Without them, the command is a *sweep*, which takes the earliest deadlines. */
@@ -86,7 +86,7 @@ export interface OnceCommand<Inner = PlainCommand> {
   /** Hash of the request, `fingerprintBytes` long. It detects another request with an equal key. */
   readonly fingerprint: Uint8Array;
   readonly command: Inner;
-  /** The client repeats the request only for minutes. It needs the feature `lasting-requests`. */
+  /** The client repeats the request only for minutes. */
   readonly isShortLived?: true;
 }
 

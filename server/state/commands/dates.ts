@@ -29,7 +29,7 @@ export const dateOf = (expiresMs: number | undefined): number | undefined =>
 export interface NewDeadline {
   /** Time to live, counted from the entry's log time. */
   readonly ttlMs?: number;
-  /** A date from `dateMsMin` to `dateMsMax`, which may have passed. It needs the feature `deadlines`. */
+  /** A date from `dateMsMin` to `dateMsMax`, which may have passed. */
   readonly expiresAtMs?: number;
   /** The date had passed when a node took the request. The operation then ends by deleting the row, unless dates are held. */
   readonly hasPassed?: true;

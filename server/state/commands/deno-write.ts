@@ -35,7 +35,7 @@ export interface DenoCheck {
 /** A row has at most one of the two deadlines. */
 export interface DenoDeadline {
   readonly ttlMs: number | null;
-  /** A date (`dates.ts`). It needs the feature `deadlines`. */
+  /** A date (`dates.ts`). */
   readonly expiresAtMs?: number;
 }
 
@@ -72,7 +72,7 @@ export interface DenoWriteCommand {
   readonly database: string;
   readonly checks: readonly DenoCheck[];
   readonly mutations: readonly DenoMutation[];
-  /** The place of the write in a chain of entries (`batch.ts`). It needs the feature `ordered-calls`. */
+  /** The place of the write in a chain of entries (`batch.ts`). */
   readonly link?: ChainLink;
 }
 

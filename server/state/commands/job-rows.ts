@@ -15,7 +15,7 @@
  * the end of its lease, so it is due again if its taker dies. `TIME-ID` is the *token* of the job: it changes whenever
  * the job moves, so only the last taker can finish it.
  *
- * With the feature `job-options`, a token may begin with a *lane*. Each lane is sorted by time, and the lanes by priority:
+ * A token may begin with a *lane*. Each lane is sorted by time, and the lanes by priority:
  *
  * | lane | jobs | TIME is on the |
  * |---|---|---|
@@ -23,10 +23,10 @@
  * | `_rRANK.` | another priority. RANK is 000 for the highest one | clock of the log |
  * | `_rRANKw.` | not taken yet or suspended, and due at a date | wall clock |
  * | `_s.` | schedules. They have the rows of a job, but are never taken | wall clock |
- * | `_g.HASH.` | wait for their turn in a group, with the feature `job-groups` (`jobs/job-groups.ts`) | clock of the log |
+ * | `_g.HASH.` | wait for their turn in a group (`jobs/job-groups.ts`) | clock of the log |
  *
- * With the feature `job-turns`, the first token of a job is `TIME.TURN-ID` if its id alone would sort it before an earlier job of
- * the same millisecond (`jobs/job-turn.ts`). The *turn* has 14 digits too, because released clients find the id after 14 digits.
+ * The first token of a job is `TIME.TURN-ID` if its id alone would sort it before an earlier job of
+ * the same millisecond (`jobs/job-turn.ts`). The *turn* has 14 digits too, because clients find the id after 14 digits.
  *
  * Taking a job moves the key of its state to the end of the lease, so the job of a dead worker becomes due again without a
  * timer.
@@ -39,13 +39,13 @@ export interface JobState {
   /** Number of times that the job was taken. */
   readonly attempt: number;
   /**
-   * The time in the key is the end of a lease, not of a pause. Older versions do not set it. It stays after the lease has
+   * The time in the key is the end of a lease, not of a pause. States from early releases may lack it. It stays after the lease has
    * ended, and when a suspect is given back without a try (`isSuspect`).
    */
   readonly isTaken?: true | undefined;
   /** No taker has the job, although it has `isTaken`. Only `isLeased` reads this field, so the next take drops it. */
   readonly isGivenBack?: true;
-  /** The number of leases that had run out when the job was last taken. It needs the feature `job-turns`. */
+  /** The number of leases that had run out when the job was last taken. */
   readonly lostLeases?: number | undefined;
   /** Pauses after a failed try, in milliseconds. After the last one, the job fails for good. Without them, it never does. */
   readonly retryMs?: readonly number[];
@@ -58,7 +58,7 @@ export interface JobState {
   readonly id?: string | undefined;
   /** The last error that a taker has reported. */
   readonly error?: string | undefined;
-  /** The code, the causes and the first stack frames of `error`. Without the feature `job-turns`, the next take drops it. */
+  /** The code, the causes and the first stack frames of `error`. */
   readonly errorDetail?: string | undefined;
   /** The id stays taken for this time after the end of the job. */
   readonly keepIdMs?: number | undefined;
@@ -67,11 +67,11 @@ export interface JobState {
   /** The name of the schedule that has added the job, and the wall time of the occurrence. */
   readonly schedule?: string | undefined;
   readonly scheduledMs?: number | undefined;
-  /** The name of its group. Without the feature `job-groups`, the next take drops it, and `groupMax` too. */
+  /** The name of its group. */
   readonly group?: string | undefined;
   /** The job starts only while fewer earlier jobs of its group are unfinished. */
   readonly groupMax?: number | undefined;
-  /** Set once a step is stored: the lost leases that steps have cleared. Without the feature `step-records`, the next take drops it and the next two fields. */
+  /** Set once a step is stored: the lost leases that steps have cleared. */
   readonly clearedLeases?: number | undefined;
   /** Set while the job waits between two steps. */
   readonly suspension?: JobSuspension | undefined;

@@ -74,7 +74,7 @@ const failureCodes = ["conflict", "too_large", "not_found"] as const;
 
 /** Maximum bytes of a result or a row besides its texts and values. */
 const overheadBytes = 64;
-/** Maximum length of a sentence that an older version stored. */
+/** Maximum length of a stored sentence (`earlier/sentences.ts`). */
 const detailBytesMax = 1 << 16;
 
 // ------------------------------------------------------------------ writing
@@ -142,7 +142,7 @@ function writeDenoResult(
   else writer.byte(denoRejections.indexOf(rejected.why)).count(rejected.position);
 }
 
-/** A rejection with a sentence keeps the form in which older versions stored it. */
+/** A rejection with a sentence keeps its earlier stored form. */
 function writeFailure(writer: Writer, { why, position }: FailedResult): void {
   if ("sentence" in why) {
     writer.byte(codeOf("failed")).byte(failureCodes.indexOf(why.code));

@@ -56,7 +56,7 @@ export type TransactionCondition = ConditionBase &
     | { readonly kind: "holder"; readonly token: number }
   );
 
-/** Finishes jobs of a queue of jobs, and takes those that are due first (`jobs/next-jobs.ts`). It needs the feature `job-steps`. */
+/** Finishes jobs of a queue of jobs, and takes those that are due first (`jobs/next-jobs.ts`). */
 export interface NextJobsOperation {
   readonly op: "nextJobs";
   readonly queue: string;
@@ -66,11 +66,11 @@ export interface NextJobsOperation {
   readonly take: number;
   /** The taken jobs are due again this long after the entry's log time. */
   readonly leaseMs: number;
-  /** The time of day, as the node that has got the request knows it. Without it, no job of a wall lane is due. It needs the feature `job-options`. */
+  /** The time of day, as the node that has got the request knows it. Without it, no job of a wall lane is due. */
   readonly wallMs?: number;
 }
 
-/** Stores both rows of a new job, unless its id is taken. It needs the feature `job-options`. */
+/** Stores both rows of a new job, unless its id is taken. */
 export interface PutJobOperation {
   readonly op: "putJob";
   readonly queue: string;
@@ -79,7 +79,7 @@ export interface PutJobOperation {
   readonly state: Uint8Array;
   readonly value: Uint8Array;
   readonly contentType: string | null;
-  /** With it, `token` is only an estimate, and the result has the true token. It needs the feature `job-turns`. */
+  /** With it, `token` is only an estimate, and the result has the true token. */
   readonly placing?: JobPlacing;
 }
 
@@ -90,7 +90,7 @@ export interface JobPlacing {
   readonly hasNewId: boolean;
 }
 
-/** Finishes a job, and fails if no job has the token. It needs the feature `job-options`. */
+/** Finishes a job, and fails if no job has the token. */
 export interface FinishJobOperation {
   readonly op: "finishJob";
   readonly queue: string;
@@ -101,7 +101,7 @@ export interface FinishJobOperation {
 
 /**
  * Deletes a job, even if it has got another token since. A token in the lane of a group is valid only until the job is taken.
- * The result is the result of a delete. It needs the feature `job-turns`.
+ * The result is the result of a delete.
  */
 export interface CancelJobOperation {
   readonly op: "cancelJob";
@@ -111,7 +111,7 @@ export interface CancelJobOperation {
 
 /**
  * Appends a record to the steps of a job (`jobs/step-records.ts`). It fails if no taken job has the token, or if the job has a record
- * in the same place. The result is the result of a put. It needs the feature `step-records`.
+ * in the same place. The result is the result of a put.
  */
 export interface AppendStepOperation {
   readonly op: "appendStep";
@@ -142,13 +142,13 @@ export interface PutOperation extends NewDeadline {
   readonly contentType: string | null;
   /** Attaches the row to this lease. */
   readonly lease?: number;
-  /** An existing row keeps its deadline or its lease. It needs the feature `deadlines`. */
+  /** An existing row keeps its deadline or its lease. */
   readonly keepsDeadline?: true;
 }
 
 /**
  * Sets the row's deadline, and detaches the row from its lease. Its value and its revision do not change.
- * Without a deadline, the row no longer expires, which needs the feature `deadlines`.
+ * Without a deadline, the row no longer expires.
  */
 export interface TouchOperation extends NewDeadline {
   readonly op: "touch";
@@ -203,7 +203,7 @@ export type TransactionOperation =
       readonly token: number;
       readonly value: Uint8Array;
     }
-  /** Puts or deletes the row `heldDatesKey`, with the result of a put or a delete. Both need the feature `deadlines`. */
+  /** Puts or deletes the row `heldDatesKey`, with the result of a put or a delete. */
   | { readonly op: "holdDates" | "resumeDates" }
   | NextJobsOperation
   | PutJobOperation
@@ -283,7 +283,7 @@ export interface TransactionCommandResult {
   readonly revision: Index;
 }
 
-/** The reason for a rejection in the form of older versions, which stored sentences. */
+/** The reason for a rejection in its earlier stored form (`earlier/sentences.ts`). */
 export interface RememberedSentence {
   /** `not_found` means that a lease or a place in a queue does not exist. */
   readonly code: "conflict" | "too_large" | "not_found";

@@ -18,6 +18,7 @@ import {
 import { prefixRange, type KeyRange } from "../commands/key-range.ts";
 import { valueBytesMax, type Row } from "../commands/row.ts";
 import { ScanEffort, type RowReader } from "../rows/rows.ts";
+import type { JobRules } from "./job-rules.ts";
 
 /** Maximum number of rows that one scan looks at. A program may have put other keys among the jobs. */
 const scannedRowsMax = 1_000;
@@ -32,13 +33,13 @@ export class DueJobs {
   readonly #rows: RowReader;
   readonly #queue: string;
   readonly #clocks: JobClocks;
-  readonly #hasJobTurns: boolean;
+  readonly #rules: JobRules;
 
-  constructor(rows: RowReader, queue: string, at: JobClocks & { readonly hasJobTurns: boolean }) {
+  constructor(rows: RowReader, queue: string, at: JobClocks & { readonly rules: JobRules }) {
     this.#rows = rows;
     this.#queue = queue;
     this.#clocks = at;
-    this.#hasJobTurns = at.hasJobTurns;
+    this.#rules = at.rules;
   }
 
   /** False if the queue has only the empty lane, and neither a pause nor a rate limit. */
@@ -92,10 +93,9 @@ export class DueJobs {
     }
   }
 
-  /** For older members, a key with a turn is no job. */
   #partsOf(key: string): TokenParts | null {
     const parts = partsOfToken(tokenOfDueKey(this.#queue, key));
-    return this.#hasJobTurns || parts?.turn === 0 ? parts : null;
+    return parts !== null && this.#rules.canTake(parts) ? parts : null;
   }
 
   #firstKey(range: KeyRange): string | null {

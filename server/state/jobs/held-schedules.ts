@@ -3,7 +3,7 @@
  * its next occurrence. So it is not due, and costs steps and waiting workers nothing.
  *
  * A node holds a schedule (`server/features/jobs/schedules.ts`). The state machine releases it in the entry that removes the
- * last occurrence, whichever command that is. It needs the feature `job-turns`.
+ * last occurrence, whichever command that is.
  */
 
 import { createHash } from "node:crypto";
@@ -29,7 +29,7 @@ export const scheduleIdOf = (name: string): string =>
 
 /** The fields in the state of a schedule that change with its occurrences. */
 export interface ScheduleProgress {
-  /** The id in the keys of the last occurrence. Version 1.1.0 does not set it. */
+  /** The id in the keys of the last occurrence. A stored schedule may lack it. */
   readonly lastId?: string | undefined;
   /** The wall time of the next occurrence, if the schedule is or was held. */
   readonly heldMs?: number | undefined;

@@ -1,5 +1,5 @@
 /**
- * Lets the groups of a queue take turns, and limits their unfinished jobs. It needs the feature `job-groups`.
+ * Lets the groups of a queue take turns, and limits their unfinished jobs.
  *
  * A new job of a group waits in the lane of that group (`commands/job-rows.ts`), where no take looks. So a take never skips a
  * job, however long a group is. The state machine *releases* the first job of the lane to the end of the empty lane if
@@ -137,7 +137,7 @@ export class JobGroups {
     const lane = laneOfState(state);
     if (lane === null) return;
     const group = this.#touch(job.queue, lane);
-    // A program may have written the state before the feature was in force.
+    // A program may have written the state before the queue had groups.
     group.released = Math.max(0, group.released - 1);
     if (group.front?.to === tokenOfDueKey(job.queue, key)) group.front = undefined;
     group.isChanged = true;

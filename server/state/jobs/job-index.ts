@@ -1,11 +1,11 @@
 /**
  * Finds the token of a job by its id. The state machine keeps a hidden row for the state of each job, whichever command has
- * written that state. It needs the feature `job-options`.
+ * written that state.
  *
  * The key is `\0job/QUEUE\0ID`, and the value is the token. So the index also lists the queues.
  *
- * It is only a hint: a job that has not moved since the
- * feature came into force has no row here. Exports lack hidden rows, and an import makes them again.
+ * It is only a hint: a job from before the index has no row here until it moves
+ * (`earlier/earlier-jobs.ts`). Exports lack hidden rows, and an import makes them again.
  */
 
 import { Buffer } from "node:buffer";
@@ -22,6 +22,7 @@ import type { Row, RowRevisions } from "../commands/row.ts";
 import type { DueJob } from "./due-jobs.ts";
 import { HeldSchedules } from "./held-schedules.ts";
 import { groupIndexPrefix, JobGroups } from "./job-groups.ts";
+import type { JobRules } from "./job-rules.ts";
 import { pageOfKey } from "./step-pages.ts";
 import { LateEnds } from "./late-ends.ts";
 import { stepsIndexPrefix, StepUpkeep } from "./step-upkeep.ts";
@@ -56,71 +57,70 @@ function tokenBytes(key: string, start: number): Uint8Array {
   return bytes;
 }
 
+/** The parts that follow the changes of jobs during one entry. A part is null if the rules of the entry lack it. */
+export interface JobObservers {
+  readonly taken: TakenJobs | null;
+  readonly held: HeldSchedules | null;
+  readonly groups: JobGroups | null;
+  readonly steps: StepUpkeep | null;
+  readonly lateEnds: LateEnds | null;
+}
+
+/** `rows` are the rows below `indexed`. */
+export const observersOf = (indexed: IndexedJobs, rows: Rows, rules: JobRules): JobObservers => ({
+  taken: new TakenJobs(rows),
+  held: new HeldSchedules(indexed),
+  groups: new JobGroups(indexed),
+  steps: new StepUpkeep(indexed, rules.hasLateChildResults),
+  lateEnds: rules.hasLateChildResults ? new LateEnds(indexed) : null,
+});
+
 /** The rows of one entry, which keep the index. Call `finish` after the last change. */
 export class IndexedJobs extends RowsLayer {
   readonly #rows: Rows;
-  readonly #hasJobTurns: boolean;
+  readonly #rules: JobRules;
+  readonly #observers: JobObservers;
   /** The keys in the index whose jobs have lost their state. Most of these jobs get another state, and a replaced row costs less than a new one. */
   #removed: Set<string> | null = null;
-  /** Both are null without the feature `job-turns`. */
-  readonly #taken: TakenJobs | null;
-  readonly #held: HeldSchedules | null;
-  /** Null without the feature `job-groups`. */
-  readonly #groups: JobGroups | null;
-  /** Null without the feature `step-records`. */
-  readonly #steps: StepUpkeep | null;
-  /** Null without the feature `late-child-results`. */
-  readonly #lateEnds: LateEnds | null;
 
-  constructor(
-    rows: Rows,
-    features: {
-      has(name: "job-turns" | "job-groups" | "step-records" | "late-child-results"): boolean;
-    },
-  ) {
+  constructor(rows: Rows, rules: JobRules) {
     super(rows);
-    const hasJobTurns = features.has("job-turns");
     this.#rows = rows;
-    this.#hasJobTurns = hasJobTurns;
-    this.#taken = hasJobTurns ? new TakenJobs(rows) : null;
-    this.#held = hasJobTurns ? new HeldSchedules(this) : null;
-    this.#groups = features.has("job-groups") ? new JobGroups(this) : null;
-    const hasLateEnds = features.has("late-child-results");
-    this.#steps = features.has("step-records") ? new StepUpkeep(this, hasLateEnds) : null;
-    this.#lateEnds = hasLateEnds ? new LateEnds(this) : null;
+    this.#rules = rules;
+    this.#observers = rules.observersOf(this, rows, rules);
   }
 
-  /** For older members, a key with a turn or in the lane of a group is no job. */
   #jobOf(key: string, known: QueuedJob | undefined): QueuedJob | null {
     // A time with too many digits gives no token.
     const job = known !== undefined && known.dueMs <= turnMax ? known : jobOfKey(key);
-    if (job === null || (this.#groups === null && isInGroupLane(job.lane))) return null;
-    return this.#hasJobTurns || job.turn === 0 ? job : null;
+    return job !== null && this.#rules.isIndexed(job) ? job : null;
   }
 
   /** The state that is about to be replaced or removed, if groups or steps need it. */
   #oldState(job: QueuedJob | null, key: string): Uint8Array | undefined {
-    if (job === null || (this.#groups ?? this.#steps) === null) return undefined;
+    const { groups, steps } = this.#observers;
+    if (job === null || (groups ?? steps) === null) return undefined;
     return this.#rows.get(key)?.value;
   }
 
   override put(row: NewRow, revision: Index, known?: QueuedJob): RowRevisions | null {
+    const { taken, held, groups, steps, lateEnds } = this.#observers;
     const job = this.#jobOf(row.key, known);
     // A lane names its group itself.
     const old = job && isInGroupLane(job.lane) ? undefined : this.#oldState(job, row.key);
-    if (job === null) this.#lateEnds?.beforeChange(row.key);
+    if (job === null) lateEnds?.beforeChange(row.key);
     const before = this.#rows.put(row, revision);
     if (job === null) {
-      this.#taken?.afterOtherChange(row.key);
-      this.#steps?.afterOtherChange(row.key, before === null ? 1 : 0);
+      taken?.afterOtherChange(row.key);
+      steps?.afterOtherChange(row.key, before === null ? 1 : 0);
       return before;
     }
-    if (before !== null) this.#taken?.afterRemoval(job);
-    this.#taken?.afterPut(job, row, revision);
-    this.#held?.afterPut(job);
-    if (old !== undefined) this.#groups?.afterRemoval(job, row.key, old);
-    this.#groups?.afterPut(job, row.key, row.value);
-    this.#steps?.afterPut(job, row.value);
+    if (before !== null) taken?.afterRemoval(job);
+    taken?.afterPut(job, row, revision);
+    held?.afterPut(job);
+    if (old !== undefined) groups?.afterRemoval(job, row.key, old);
+    groups?.afterPut(job, row.key, row.value);
+    steps?.afterPut(job, row.value);
     const key = indexKeyOf(job.queue, job.id);
     this.#removed?.delete(key);
     const value = tokenBytes(row.key, duePrefix(job.queue).length);
@@ -129,19 +129,20 @@ export class IndexedJobs extends RowsLayer {
   }
 
   override remove(key: string, why?: "delete" | "expire", known?: QueuedJob): RowRevisions | null {
+    const { taken, held, groups, steps, lateEnds } = this.#observers;
     const job = this.#jobOf(key, known);
-    if (job !== null) this.#held?.beforeRemoval(job, key);
-    else this.#lateEnds?.beforeChange(key, why);
+    if (job !== null) held?.beforeRemoval(job, key);
+    else lateEnds?.beforeChange(key, why);
     const old = this.#oldState(job, key);
     const before = this.#rows.remove(key, why);
     if (before === null) return null;
     if (job === null) {
-      this.#taken?.afterOtherChange(key);
-      this.#steps?.afterOtherChange(key, -1);
+      taken?.afterOtherChange(key);
+      steps?.afterOtherChange(key, -1);
     } else {
-      this.#taken?.afterRemoval(job);
-      if (old !== undefined) this.#groups?.afterRemoval(job, key, old);
-      if (old !== undefined) this.#steps?.afterRemoval(job, old);
+      taken?.afterRemoval(job);
+      if (old !== undefined) groups?.afterRemoval(job, key, old);
+      if (old !== undefined) steps?.afterRemoval(job, old);
       (this.#removed ??= new Set()).add(indexKeyOf(job.queue, job.id));
     }
     return before;
@@ -154,14 +155,15 @@ export class IndexedJobs extends RowsLayer {
   }
 
   releaseGroups(revision: Index): readonly DueJob[] {
-    return this.#groups?.release(revision) ?? [];
+    return this.#observers.groups?.release(revision) ?? [];
   }
 
   finish(revision: Index): void {
-    this.#lateEnds?.finish(revision);
-    this.#steps?.finish(revision);
-    this.#groups?.finish(revision);
-    this.#held?.release(revision);
+    const { held, groups, steps, lateEnds } = this.#observers;
+    lateEnds?.finish(revision);
+    steps?.finish(revision);
+    groups?.finish(revision);
+    held?.release(revision);
     for (const key of this.#removed ?? []) this.#rows.remove(key);
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Reads and changes the state of a job. Its row is an ordinary key, so a program may have written anything there.
  *
- * The state machine uses both readers, `takenState`, `isUsedUp` and `keptMsOf` (`next-jobs.ts`). So another result of one of
+ * The state machine uses `jobStateIn`, `takenState`, `isUsedUp` and `keptMsOf` (`next-jobs.ts`). So another result of one of
  * them needs a new feature.
  */
 
@@ -26,7 +26,7 @@ const listOf = <T>(
 
 type JsonFields = Readonly<Record<string, unknown>>;
 
-const fieldsOf = (json: unknown): JsonFields =>
+export const fieldsOf = (json: unknown): JsonFields =>
   typeof json === "object" && json !== null ? (json as JsonFields) : {};
 
 const textOf = (value: unknown): string | undefined =>
@@ -35,7 +35,7 @@ const textOf = (value: unknown): string | undefined =>
 const countOf = (value: unknown, max = Infinity): number | undefined =>
   isCount(value) && value <= max ? value : undefined;
 
-function firstFields(fields: JsonFields): JobState {
+export function firstFields(fields: JsonFields): JobState {
   const retryMs = listOf(fields["retryMs"], isCount);
   const keysIfFailed = listOf(fields["keysIfFailed"], isKey);
   return {
@@ -45,10 +45,6 @@ function firstFields(fields: JsonFields): JobState {
     ...(keysIfFailed === undefined ? {} : { keysIfFailed }),
   };
 }
-
-/** The fields that a step keeps until the feature `job-options` is in force. */
-export const releasedStateIn = (bytes: Uint8Array): JobState =>
-  firstFields(fieldsOf(decodeJson(bytes)));
 
 /** The jobs of a queue, or of one group, usually have equal states. So short states are remembered, by a hash of their bytes. */
 const known = new Map<number, { readonly bytes: Uint8Array; readonly state: JobState }>();
@@ -68,10 +64,10 @@ export function jobStateIn(bytes: Uint8Array): JobState {
   return state;
 }
 
-/** The fields of groups and steps must not change how the other fields are read, because members without these features do not see them. */
+/** The fields of groups and steps must not change how the other fields are read, because replay without them must read the same (`earlier/earlier-jobs.ts`). */
 function parsedState(bytes: Uint8Array): JobState {
   const fields = fieldsOf(decodeJson(bytes));
-  let state = earlierFields(fields);
+  let state = plainFields(fields);
   const group = textOf(fields["group"]);
   if (group) state = { ...state, group, groupMax: countOf(fields["groupMax"]) || undefined };
   if (!stepFields.some((name) => name in fields)) return state;
@@ -95,7 +91,7 @@ function parentOf({ queue, id, link, at }: JsonFields): JobParent | undefined {
   return isKey(queue) && isId && isKey(link) && isCount(at) ? { queue, id, link, at } : undefined;
 }
 
-function earlierFields(fields: JsonFields): JobState {
+function plainFields(fields: JsonFields): JobState {
   const lostLeases = countOf(fields["lostLeases"]);
   const state = lostLeases ? { ...firstFields(fields), lostLeases } : firstFields(fields);
   // Most jobs have no further fields.
@@ -131,12 +127,11 @@ export const keptMsOf = ({ keepIdMs = 0, keepResultMs = 0 }: JobState): number =
   Math.max(keepIdMs, keepResultMs);
 
 /** The state of a job that a taker gets. */
-export const takenState = (state: JobState, hasJobTurns: boolean): JobState => ({
+export const takenState = (state: JobState): JobState => ({
   ...state,
   attempt: state.attempt + 1,
   isTaken: true,
-  errorDetail: hasJobTurns ? state.errorDetail : undefined,
-  lostLeases: hasJobTurns ? lostLeasesOf(state) : undefined,
+  lostLeases: lostLeasesOf(state),
   suspension: undefined,
 });
 
@@ -164,16 +159,6 @@ export const hasBegun = ({ attempt, clearedLeases }: JobState): boolean =>
 export const usesSteps = (state: JobState): boolean =>
   stepFields.some((name) => state[name] !== undefined);
 
-/** The state as members without the feature `step-records` read it. */
-export const withoutSteps = (state: JobState): JobState =>
-  usesSteps(state)
-    ? { ...state, clearedLeases: undefined, suspension: undefined, parent: undefined }
-    : state;
-
-/** The state as members without the feature `job-groups` read it. */
-export const withoutGroup = (state: JobState): JobState =>
-  state.group === undefined ? state : { ...state, group: undefined, groupMax: undefined };
-
 const lostLeasesOf = ({ isTaken, lostLeases }: JobState): number | undefined =>
   isTaken === true ? (lostLeases ?? 0) + 1 : lostLeases;
 
@@ -200,11 +185,11 @@ export const isUsedUp = ({ attempt, retryMs }: JobState): boolean =>
 
 /**
  * Whether a due job may be killing its takers: its lease has run out, and that was not its first try, or only one try is left. After a
- * first try, the usual cause is a lost machine, whose jobs must not slow down the other workers. Workers of 1.1.0 and workers with
+ * first try, the usual cause is a lost machine, whose jobs must not slow down the other workers. Workers with
  * `isolation: "client"` act on it. The other workers use `lostLeases`.
  */
 export const isSuspect = (state: JobState): boolean =>
-  state.isTaken === true && (state.attempt > 1 || isUsedUp(takenState(state, false)));
+  state.isTaken === true && (state.attempt > 1 || isUsedUp(takenState(state)));
 
 /** Undefined unless the job is an occurrence of a schedule. */
 export const scheduleIn = ({ schedule, scheduledMs = 0 }: JobState) =>

@@ -2,7 +2,7 @@
  * Gives a new job its place in the queue, so that the log decides the order of jobs (`commands/job-rows.ts`).
  *
  * The delay begins at the time of the entry, because the estimates of the nodes differ. Within a millisecond, the job follows
- * the last key. No counter is stored, so the order also holds after jobs that were imported, or added by an older version.
+ * the last key. No counter is stored, so the order also holds after jobs that were imported.
  */
 
 import {

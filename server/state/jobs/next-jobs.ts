@@ -1,6 +1,5 @@
 /**
- * Executes the operation `nextJobs`, which finishes jobs and takes the next ones (`commands/job-rows.ts`). It changes the
- * rows as the transactions in `server/features/jobs/job-moves.ts` do, so both can work on one queue.
+ * Executes the operation `nextJobs`, which finishes jobs and takes the next ones (`commands/job-rows.ts`).
  *
  * The operation cannot fail, and stores little besides the rows that it replaces. So it goes on when space is short. A job
  * without a try left may need space and further rights, and a schedule needs a calendar. So the operation only reports these.
@@ -17,7 +16,6 @@ import {
   priorityOf,
   scheduleLane,
   tokenOfDueKey,
-  valueKeyOfJob,
   type JobState,
 } from "../commands/job-rows.ts";
 import { valueBytesMax } from "../commands/row.ts";
@@ -29,40 +27,20 @@ import {
 import { DueJobs, type DueJob } from "./due-jobs.ts";
 import { putState, queued, releaseGroups, removeState } from "./job-index.ts";
 import { JobGate } from "./job-gate.ts";
-import {
-  isSuspect,
-  isUsedUp,
-  jobStateIn,
-  releasedStateIn,
-  takenState,
-  withoutGroup,
-  withoutSteps,
-} from "./job-state.ts";
+import type { JobEntry } from "./job-rules.ts";
+import { isSuspect, isUsedUp, takenState } from "./job-state.ts";
 import type { Rows } from "../rows/rows.ts";
-import { finishJob, type JobEntry } from "./single-jobs.ts";
 import { freePlaces, revokeEndedLeases } from "./taken-jobs.ts";
 
 /** Maximum number of due schedules that one operation reports. */
 const schedulesMax = 16;
 
-interface Step extends JobEntry {
-  /** The feature `job-options` is in force. */
-  readonly hasJobOptions: boolean;
-  /** The feature `job-turns` is in force. */
-  readonly hasJobTurns: boolean;
-  /** The feature `job-groups` is in force. */
-  readonly hasJobGroups: boolean;
-}
-
-export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): NextJobsResult {
+export function nextJobs(rows: Rows, operation: NextJobsOperation, step: JobEntry): NextJobsResult {
   const { queue, finish, leaseMs } = operation;
-  const { revision, hasJobOptions } = step;
-  const finished = finish.map((token) => {
-    if (hasJobOptions) return finishJob(rows, { queue, token, result: null }, step);
-    const isHeld = rows.remove(dueKey(queue, token)) !== null;
-    if (isHeld) rows.remove(valueKeyOfJob(queue, token));
-    return isHeld;
-  });
+  const { revision, rules } = step;
+  const finished = finish.map((token) =>
+    rules.finishBeforeTake(rows, { queue, token, result: null }, step),
+  );
   releaseGroups(rows, revision);
   const { jobs, count, schedules, gate } = choose(rows, operation, step);
   const taken: string[] = [];
@@ -83,8 +61,8 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
     }
     valueBytes += value.byteLength;
     if (valueBytes > valueBytesMax) break;
-    const before = hasJobOptions ? jobStateIn(row.value) : releasedStateIn(row.value);
-    const state = takenBytes(before, step);
+    const before = rules.stateToTake(row.value);
+    const state = rules.takenBytes(before);
     if (isUsedUp(before) || state.byteLength > valueBytesMax) {
       usedUp.push(tokenOfDueKey(queue, row.key));
       continue;
@@ -99,7 +77,7 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
   }
   const used = gate?.rowAfter(taken.length);
   if (used) rows.put(used, revision);
-  const max = step.hasJobTurns && taken.length > 0 ? gate?.concurrency : null;
+  const max = gate !== null && taken.length > 0 ? rules.concurrencyOf(gate) : null;
   if (max) {
     const revoked = revokeEndedLeases(rows, { queue, max }, revision);
     usedUp.push(...revoked.slice(0, stepJobsMax - taken.length - usedUp.length));
@@ -111,14 +89,9 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: Step): 
 /** Jobs with equal states share the bytes of the new state. */
 const knownTaken = new WeakMap<JobState, Uint8Array>();
 
-function takenBytes(stored: JobState, step: Step): Uint8Array {
-  const { hasJobTurns, hasJobGroups, hasStepRecords } = step;
-  const known = hasJobGroups ? stored : withoutGroup(stored);
-  const before = hasStepRecords ? known : withoutSteps(known);
-  if (!hasJobTurns) return jobStateBytes(takenState(before, false));
+export function takenBytes(before: JobState): Uint8Array {
   let bytes = knownTaken.get(before);
-  if (bytes === undefined)
-    knownTaken.set(before, (bytes = jobStateBytes(takenState(before, true))));
+  if (bytes === undefined) knownTaken.set(before, (bytes = jobStateBytes(takenState(before))));
   return bytes;
 }
 
@@ -137,13 +110,13 @@ interface Chosen {
 function choose(
   rows: Rows,
   { queue, take, wallMs = -1 }: NextJobsOperation,
-  { hasJobOptions, hasJobTurns }: Step,
+  { rules }: JobEntry,
 ): Chosen {
-  const due = new DueJobs(rows, queue, { logMs: rows.timeMs, wallMs, hasJobTurns });
-  if (take === 0 || !hasJobOptions || !due.hasMoreThanPlainJobs)
+  const due = new DueJobs(rows, queue, { logMs: rows.timeMs, wallMs, rules });
+  if (take === 0 || !rules.needsGate(due))
     return { jobs: due.inLane("", take), count: take, schedules: [], gate: null };
   const gate = new JobGate(queue, (key) => rows.get(key), rows.timeMs);
-  const max = hasJobTurns ? gate.concurrency : null;
+  const max = rules.concurrencyOf(gate);
   const room = Math.min(gate.room, max === null ? Infinity : freePlaces(rows, queue, max));
   if (room === 0) return { jobs: [], count: 0, schedules: [], gate };
   const schedules = due.inLane(scheduleLane, schedulesMax);

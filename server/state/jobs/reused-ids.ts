@@ -8,15 +8,14 @@
  * The *stem* is a hash of the program's id. The state machine counts NUMBER down, so the first key with the stem belongs to the
  * newest job. Only that job can hold the id. No further row is needed, so none can be left behind. A NUMBER is
  * used again after its job is gone, and in other clusters. So the node adds UNIQUE, which it makes like the id of a plain job.
- *
- * This needs the feature `job-turns`.
  */
 
 import { dueKey, failedQueue, jobValueKey, partsOfToken } from "../commands/job-rows.ts";
 import { prefixRange, type KeyRange } from "../commands/key-range.ts";
 import type { PutJobOperation } from "../commands/transaction.ts";
 import { indexKeyOf, tokenInIndex } from "./job-index.ts";
-import { hasBegun, jobStateIn, withoutSteps } from "./job-state.ts";
+import type { JobRules } from "./job-rules.ts";
+import { hasBegun, jobStateIn } from "./job-state.ts";
 import { ScanEffort, type RowReader } from "../rows/rows.ts";
 
 export const idEnds = ["taken", "ended"] as const;
@@ -62,7 +61,7 @@ export function heldIdOf(queue: string, id: string, state: Uint8Array): string {
 export function tokenToAdd(
   rows: RowReader,
   { queue, token, state }: PutJobOperation,
-  hasStepRecords: boolean,
+  rules: JobRules,
 ): string {
   const id = partsOfToken(token)?.id ?? "";
   // A program may choose a plain id of this form. The state of that job has no `id`.
@@ -71,8 +70,7 @@ export function tokenToAdd(
     .flatMap((range) => firstIdIn(rows, range) ?? [])
     .sort();
   if (newest === undefined) return token;
-  if (holdsId(rows, { queue, id: newest, hasStepRecords }))
-    return token.slice(0, -idLength) + newest;
+  if (holdsId(rows, { queue, id: newest, rules })) return token.slice(0, -idLength) + newest;
   const number = Math.max(0, Number(newest.slice(stemLength, numberEnd)) - 1);
   const digits = String(number).padStart(numberDigits, "0");
   return token.slice(0, stemLength - idLength) + digits + id.slice(numberEnd);
@@ -87,7 +85,7 @@ function firstIdIn(rows: RowReader, range: KeyRange): string | null {
 
 function holdsId(
   rows: RowReader,
-  { queue, id, hasStepRecords }: { queue: string; id: string; hasStepRecords: boolean },
+  { queue, id, rules }: { queue: string; id: string; rules: JobRules },
 ): boolean {
   if (rows.revisions(jobValueKey(queue, id)) === null) return false;
   if (id.endsWith("e")) return true;
@@ -95,6 +93,5 @@ function holdsId(
   const state = indexed && rows.get(dueKey(queue, tokenInIndex(indexed)));
   // The index lacks a job that the running transaction has added.
   if (state === null) return true;
-  const read = jobStateIn(state.value);
-  return !hasBegun(hasStepRecords ? read : withoutSteps(read));
+  return !hasBegun(rules.stateIn(state.value));
 }

@@ -4,7 +4,6 @@
  */
 
 import { must } from "../../base/assert.ts";
-import type { Index } from "../../raft/entry.ts";
 import {
   dueKey,
   failedQueue,
@@ -23,22 +22,14 @@ import type {
 } from "../commands/transaction.ts";
 import { tokenAfterRelease } from "./job-groups.ts";
 import { indexKeyOf, queued, removeState, tokenInIndex } from "./job-index.ts";
-import { jobStateIn, keptMsOf } from "./job-state.ts";
+import type { JobEntry } from "./job-rules.ts";
+import { keptMsOf } from "./job-state.ts";
 import type { JobTurns } from "./job-turn.ts";
 import { deferReport } from "./late-ends.ts";
-import { removePages } from "./step-pages.ts";
 import { endWithResult, reportToParent } from "./step-records.ts";
 import type { Rows } from "../rows/rows.ts";
 
 const json = "application/json";
-
-export interface JobEntry {
-  readonly revision: Index;
-  /** The feature `step-records` is in force. */
-  readonly hasStepRecords: boolean;
-  /** The feature `late-child-results` is in force. Only a finish with a result needs it. */
-  readonly hasLateChildResults?: boolean;
-}
 
 /** The id is taken if one of these keys exists. */
 export const keysOfId = (queue: string, id: string): string[] => [
@@ -50,7 +41,7 @@ export const keysOfId = (queue: string, id: string): string[] => [
 export function putJob(
   rows: Rows,
   operation: PutJobOperation,
-  { revision, hasStepRecords, turns }: JobEntry & { readonly turns: JobTurns },
+  { revision, rules, turns }: JobEntry & { readonly turns: JobTurns },
 ): TransactionOperationResult {
   const { op, queue, state, value, contentType, placing } = operation;
   const asked = must(partsOfToken(operation.token), "the codec has checked the token");
@@ -59,7 +50,7 @@ export function putJob(
     keysOfId(queue, asked.id).every((key) => rows.revisions(key) === null);
   if (!isFree) return { op, token: operation.token, isAdded: false };
   // A job that has ended in this entry may have passed on its id, and still has its pages.
-  if (hasStepRecords && placing?.hasNewId !== true) removePages(rows, queue, asked.id);
+  if (placing?.hasNewId !== true) rules.removePages(rows, queue, asked.id);
   const token = turns.next(rows, operation, asked);
   rows.put({ key: jobValueKey(queue, asked.id), value, contentType }, revision);
   rows.put({ key: dueKey(queue, token), value: state, contentType: json }, revision);
@@ -76,7 +67,7 @@ export const needsLostJob = (rows: Rows, operation: TransactionOperation): boole
 export function finishJob(
   rows: Rows,
   { queue, token: given, result }: Omit<FinishJobOperation, "op">,
-  { revision, hasStepRecords, hasLateChildResults = false }: JobEntry,
+  { revision, rules }: JobEntry,
 ): boolean {
   const token = tokenAfterRelease(rows, queue, given);
   const row = rows.get(dueKey(queue, token));
@@ -85,11 +76,11 @@ export function finishJob(
   const id = parts?.id ?? "";
   removeState(rows, parts ? queued(queue, parts) : undefined, row.key);
   rows.remove(jobValueKey(queue, id));
-  const state = jobStateIn(row.value);
+  const state = rules.stateIn(row.value);
   if (state.isTaken === true) rows.jobEnded?.(queue, "finished");
-  if (hasStepRecords && state.parent !== undefined && state.isTaken === true) {
+  if (state.parent !== undefined && state.isTaken === true) {
     const child = { queue, id, state: row.value, result };
-    if (!hasLateChildResults || !deferReport(rows, child, revision))
+    if (!rules.hasLateChildResults || !deferReport(rows, child, revision))
       reportToParent(rows, state.parent, { end: endWithResult(result), revision });
   }
   const keptMs = keptMsOf(state);

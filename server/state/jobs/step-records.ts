@@ -1,4 +1,4 @@
-/** Adds records to the pages of a job: by the operation `appendStep`, and when a child ends. It needs the feature `step-records`. */
+/** Adds records to the pages of a job: by the operation `appendStep`, and when a child ends. */
 
 import { Buffer, isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";

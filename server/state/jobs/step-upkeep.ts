@@ -1,5 +1,5 @@
 /**
- * Follows the changes of one entry, whichever command makes them, and then does three things. It needs the feature `step-records`.
+ * Follows the changes of one entry, whichever command makes them, and then does three things.
  *
  *   1. It reports each child that has failed or was cancelled to its parent. No worker sees a cancellation or a lost lease.
  *   2. It deletes the pages of each job that has ended (`step-pages.ts`).

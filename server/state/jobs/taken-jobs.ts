@@ -1,5 +1,5 @@
 /**
- * Counts the taken jobs of a queue whose concurrency is limited (`job-gate.ts`). It needs the feature `job-turns`.
+ * Counts the taken jobs of a queue whose concurrency is limited (`job-gate.ts`).
  *
  * Taken jobs lie among the delayed jobs. So the state machine keeps a hidden row for each lease of such a queue, whichever
  * command has written the state of the job. The key is `\0taken/QUEUE\0TIME-ID`, and the value is the token.

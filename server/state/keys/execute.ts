@@ -18,14 +18,12 @@ import type {
 } from "../commands/command.ts";
 import { writeDeno } from "./deno-execution.ts";
 import { expire } from "./expire.ts";
-import { concernsJobs, IndexedJobs } from "../jobs/job-index.ts";
+import { concernsJobs } from "../jobs/job-index.ts";
 import { findRequest } from "./joined-results.ts";
-import type { Features } from "./known-features.ts";
-import { rejectionCode } from "../commands/rejection.ts";
 import { decodeResult } from "../commands/result-codec.ts";
-import { releasedSentence } from "./released-sentences.ts";
-import { executeOnce, onceResultBytesMax, sweepRequests } from "./once.ts";
+import { executeOnce, onceResultBytesMax } from "./once.ts";
 import type { Rows } from "../rows/rows.ts";
+import type { Rules } from "./newest-rules.ts";
 import type { RequestStore } from "./stored-requests.ts";
 import { transact } from "./transact.ts";
 import { resultBytesMax, transactionOf, type FailedResult } from "../commands/transaction.ts";
@@ -34,13 +32,13 @@ export interface Execution {
   readonly command: Command;
   /** The log entry of the command. */
   readonly entry: Pick<LogEntry, "index" | "timeMs">;
-  readonly features: Features;
+  readonly rules: Rules;
 }
 
 export function execute(rows: Rows, requests: RequestStore, execution: Execution): CommandResult {
-  const { command, features } = execution;
-  const indexed =
-    mayChangeJobs(command) && features.has("job-options") ? new IndexedJobs(rows, features) : null;
+  const { command, rules } = execution;
+  rows.deadlines.countMax = rules.deadlinesMax;
+  const indexed = mayChangeJobs(command) ? rules.jobs.indexed(rows, rules.jobs) : null;
   const result = executeOn(indexed ?? rows, requests, execution);
   indexed?.finish(execution.entry.index);
   return result;
@@ -54,34 +52,33 @@ function mayChangeJobs(command: Command): boolean {
 function executeOn(
   rows: Rows,
   requests: RequestStore,
-  { command, entry, features }: Execution,
+  { command, entry, rules }: Execution,
 ): CommandResult {
   const { index: revision, timeMs } = entry;
   rows.timeMs = timeMs;
   if (command.op === "expire") {
-    const sweeps = features.has("lasting-requests") && command.keys === undefined;
-    const swept = sweeps ? sweepRequests(requests, timeMs) : 0;
+    const swept = command.keys === undefined ? rules.sweepRequests(requests, timeMs) : 0;
     const expired = expire(rows, command);
     return swept === 0 ? expired : { ...expired, requests: swept };
   }
-  if (command.op === "once") return executeKeyed(rows, requests, { command, entry, features });
-  return executePlain(rows, command, { revision, isOnce: false, features });
+  if (command.op === "once") return executeKeyed(rows, requests, { command, entry, rules });
+  return executePlain(rows, command, { revision, isOnce: false, rules });
 }
 
 function executeKeyed(
   rows: Rows,
   requests: RequestStore,
-  { command, entry, features }: Execution & { readonly command: OnceCommand },
+  { command, entry, rules }: Execution & { readonly command: OnceCommand },
 ): CommandResult {
   const { index: revision, timeMs } = entry;
   const run = (plain: PlainCommand): CommandResult => {
     const result =
       failedAfterLarge(requests, plain, timeMs) ??
-      executePlain(rows, plain, { revision, isOnce: true, features });
-    return features.has("result-codes") ? result : withSentence(result);
+      executePlain(rows, plain, { revision, isOnce: true, rules });
+    return rules.storedForm(result);
   };
   const after = linkOf(command.command)?.after ?? null;
-  return executeOnce(requests, command, { index: revision, timeMs, features, run, after });
+  return executeOnce(requests, command, { index: revision, timeMs, rules, run, after });
 }
 
 /** The result of a batch that fails because of the entry before it. It is stored, so a retry does not execute the batch either. */
@@ -101,21 +98,14 @@ function failedAfterLarge(
 const isTooLarge = (result: BatchedResult): result is FailedResult =>
   result.op === "failed" && "reason" in result.why && result.why.reason === "resultsTooLarge";
 
-/** Converts a rejection to the form that is stored, so that a repeated request gets an equal answer. */
-function withSentence(result: CommandResult): CommandResult {
-  if (result.op !== "failed" || "sentence" in result.why) return result;
-  const code = rejectionCode(result.why.reason);
-  return { ...result, why: { code, sentence: releasedSentence(result.why) } };
-}
-
-/** A put with a time to live can fail while the number of deadlines is limited. */
+/** A put with a time to live can fail if `Rules.deadlinesMax` is finite. */
 function putWithTtl(rows: Rows, command: PutCommand, execution: PlainExecution): CommandResult {
-  const { revision, features } = execution;
+  const { revision, rules } = execution;
   const done = transact(rows, transactionOf([], command), {
     revision,
     resultBytesMax,
     countsKeys: false,
-    features,
+    rules,
   });
   if (done.op === "failed") return done;
   const [put] = done.results;
@@ -126,15 +116,15 @@ function putWithTtl(rows: Rows, command: PutCommand, execution: PlainExecution):
 interface PlainExecution {
   readonly revision: Index;
   readonly isOnce: boolean;
-  readonly features: Features;
+  readonly rules: Rules;
 }
 
 function executeBatch(
   rows: Rows,
   { transactions }: BatchCommand,
-  { revision, features }: PlainExecution,
+  { revision, rules }: PlainExecution,
 ): BatchResult {
-  const options = { revision, resultBytesMax: batchResultBytesMax, countsKeys: true, features };
+  const options = { revision, resultBytesMax: batchResultBytesMax, countsKeys: true, rules };
   return { op: "batch", results: transactions.map((each) => transact(rows, each, options)) };
 }
 
@@ -143,7 +133,7 @@ export function executePlain(
   command: PlainCommand,
   execution: PlainExecution,
 ): CommandResult {
-  const { revision, isOnce, features } = execution;
+  const { revision, isOnce, rules } = execution;
   switch (command.op) {
     case "put":
       if (command.ttlMs !== undefined) return putWithTtl(rows, command, execution);
@@ -155,7 +145,7 @@ export function executePlain(
         revision,
         resultBytesMax: isOnce ? onceResultBytesMax : resultBytesMax,
         countsKeys: isOnce,
-        features,
+        rules,
       });
     case "batch":
       return executeBatch(rows, command, execution);

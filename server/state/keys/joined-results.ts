@@ -3,7 +3,7 @@
  * space than a small write, and a chain may have an entry for each call.
  *
  * The first entry of a chain has the key of its request, and a record of its own. Each later entry is a *part*, and has
- * its position in its key. With the feature `joined-results`, a part adds its result to the record of the part before it:
+ * its position in its key. A part adds its result to the record of the part before it:
  *
  *     entries   "r"   "r 1 "  "r 2 "  "r 3 "   a put   "r 4 "  "r 5 "
  *     records   [r]   [r 1,   r 2,    r 3 ]    [put]   [r 4,   r 5 ]

@@ -6,7 +6,6 @@
 import type { Index } from "../../raft/entry.ts";
 import { rejected, type Failed } from "../commands/failed.ts";
 import { integerBytes, integerOfBytes } from "../commands/integer.ts";
-import { deadlinesMax } from "../rows/deadlines.ts";
 import {
   firstPlace,
   isHidden,
@@ -23,13 +22,14 @@ import {
   leaseKeysMax,
 } from "../commands/transaction.ts";
 
-export const tooManyDeadlines: Failed = rejected("deadlinesFull", null, deadlinesMax);
-
 const leaseGone = (lease: number): Failed => rejected("leaseGone", null, lease);
 
-/** Whether the row may get a deadline. Earlier versions keep all deadlines in memory, and limit their number. */
+/** Whether the row may get a deadline. */
 export const hasRoomFor = ({ deadlines }: Rows, key: string): boolean =>
-  !deadlines.isLimited || deadlines.count < deadlinesMax || deadlines.has(key);
+  deadlines.countMax === Infinity || deadlines.count < deadlines.countMax || deadlines.has(key);
+
+export const tooManyDeadlines = ({ deadlines }: Rows): Failed =>
+  rejected("deadlinesFull", null, deadlines.countMax);
 
 export type LeaseOperation = Extract<
   TransactionOperation,
@@ -69,7 +69,7 @@ export function attachProblem(rows: Rows, lease: number): Failed | null {
   return rejected("leasedKeysFull", null, leasedKeysMax);
 }
 
-/** Like `attachProblem`, for a put of `key`. It counts only keys that the lease gains. It needs the feature `exact-lease-counts`. */
+/** Like `attachProblem`, for a put of `key`. It counts only keys that the lease gains. */
 export function putProblem(rows: Rows, lease: number, key: string): Failed | null {
   const problem = attachProblem(rows, lease);
   if (problem === null || rows.revisions(leaseKey(lease)) === null) return problem;
@@ -85,7 +85,7 @@ export function putProblem(rows: Rows, lease: number, key: string): Failed | nul
 
 function grant(rows: Rows, ttlMs: number, revision: Index): Failed | null {
   const key = leaseKey(revision);
-  if (!hasRoomFor(rows, key)) return tooManyDeadlines;
+  if (!hasRoomFor(rows, key)) return tooManyDeadlines(rows);
   const value = integerBytes(BigInt(ttlMs));
   rows.put({ key, value, contentType: null, expiresMs: rows.timeMs + ttlMs }, revision);
   return null;

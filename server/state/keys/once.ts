@@ -15,9 +15,6 @@
  * stored apart, and the oldest are deleted early if they have too many bytes. The key then still tells the
  * revision at which the request was executed. The results of a batch are always stored with its key, because each of
  * them is small. The entries of a chain share records (`joined-results.ts`).
- *
- * Until the feature `lasting-requests` is in force, a node must do what older versions do: it stores each result
- * with its key, and deletes the oldest keys early if there are too many.
  */
 
 import { must } from "../../base/assert.ts";
@@ -27,12 +24,11 @@ import { decodeResult, encodeResult } from "../commands/result-codec.ts";
 import { areEqualBytes } from "../commands/row.ts";
 import { isReadOperation, type TransactionCommandResult } from "../commands/transaction.ts";
 import { findRequest, joinResult, recordBefore } from "./joined-results.ts";
-import type { Features } from "./known-features.ts";
+import type { Rules } from "./newest-rules.ts";
 import {
   dayLife,
   numberAtIndex,
   requestBytes,
-  requestCount,
   requestKeptMs,
   requestKnownMs,
   requestQueues,
@@ -45,9 +41,7 @@ import {
   type ResultLimits,
 } from "./stored-requests.ts";
 
-/** Maximum number of stored requests before the feature `lasting-requests`. */
-export const requestsMax = 250_000;
-/** Maximum bytes of the large results of one life. Before the feature, maximum bytes of all stored requests. */
+/** Maximum bytes of the large results of one life. */
 export const requestsBytesMax: number = 64 << 20;
 /** Maximum bytes of a result that is stored with its key. A larger result of a transaction is stored apart. */
 export const smallResultBytesMax: number = 4 << 10;
@@ -59,8 +53,6 @@ export const onceResultBytesMax: number = 2 << 20;
 
 /** Maximum for a request. It is more than one, so that records are deleted faster than they are added. */
 const outdatedPerRequest = 2;
-/** Maximum for a request before the feature. */
-const outdatedPerRequestBefore = 64;
 /** Maximum for an `expire` command. */
 const outdatedPerSweep = 200;
 
@@ -68,19 +60,19 @@ export interface OnceExecution<Inner> {
   /** Index and log time of the entry. */
   readonly index: Index;
   readonly timeMs: number;
-  readonly features: Features;
+  readonly rules: Rules;
   /** Executes the inner command. */
   readonly run: (command: Inner) => CommandResult;
   /** The key of an earlier part of this request. The command is executed only after that part. Default: none. */
   readonly after?: string | null;
 }
 
-type NewRecord = Pick<RequestRecord, "key" | "fingerprint" | "timeMs" | "answer">;
+export type NewRecord = Pick<RequestRecord, "key" | "fingerprint" | "timeMs" | "answer">;
 
 export function executeOnce<Inner>(
   requests: RequestStore,
   { requestKey: key, fingerprint, command, isShortLived }: OnceCommand<Inner>,
-  { index, timeMs, features, run, after = null }: OnceExecution<Inner>,
+  { index, timeMs, rules, run, after = null }: OnceExecution<Inner>,
 ): CommandResult {
   const life = isShortLived ? shortLife : dayLife;
   const before = after === null ? null : recordBefore(requests, life.keys, { key, after, timeMs });
@@ -102,10 +94,7 @@ export function executeOnce<Inner>(
   }
   const result = run(command);
   const request = { key, fingerprint, timeMs, answer: encodeResult(result) };
-  const joinsResults = features.has("joined-results");
-  if (features.has("lasting-requests"))
-    remember(requests, request, { index, result, life, before: joinsResults ? before : null });
-  else rememberAsBefore(requests, request);
+  rules.remember(requests, request, { index, result, life, before });
   return result;
 }
 
@@ -135,7 +124,7 @@ export function sweepRequests(requests: RequestStore, timeMs: number): number {
   return count;
 }
 
-function dropOutdated(
+export function dropOutdated(
   requests: RequestStore,
   queue: RequestQueue,
   { timeMs, countMax }: { readonly timeMs: number; readonly countMax: number },
@@ -157,7 +146,7 @@ interface Executed {
   readonly before: RequestRecord | null;
 }
 
-function remember(requests: RequestStore, request: NewRecord, executed: Executed): void {
+export function remember(requests: RequestStore, request: NewRecord, executed: Executed): void {
   const { index, result, life, before } = executed;
   const { keys, results } = life;
   const append = (queue: RequestQueue, record: NewRecord): number =>
@@ -183,23 +172,12 @@ function summaryOf(result: TransactionCommandResult, number: number): LargeResul
   return { op: "large", revision, succeeded, hasWrites: !results.every(isReadOperation), number };
 }
 
-function rememberAsBefore(requests: RequestStore, request: NewRecord): void {
-  const { keys } = dayLife;
-  const newest = requests.newest(keys) ?? emptyAt(0);
-  const roomBytes = requestsBytesMax - requestBytes(request);
-  for (let countMax = outdatedPerRequestBefore; ; requests.dropOldest(keys)) {
-    countMax -= dropOutdated(requests, keys, { timeMs: request.timeMs, countMax });
-    if (requestCount(requests, keys) < requestsMax && !exceeds(requests, keys, roomBytes)) break;
-  }
-  addAfter(requests, newest, request);
-}
-
 type Predecessor = Pick<RequestMark, "number" | "bytesEver">;
 
-const emptyAt = (number: number): Predecessor => ({ number, bytesEver: 0 });
+export const emptyAt = (number: number): Predecessor => ({ number, bytesEver: 0 });
 
 /** Returns the number of the new record. */
-function addAfter(requests: RequestStore, before: Predecessor, record: NewRecord): number {
+export function addAfter(requests: RequestStore, before: Predecessor, record: NewRecord): number {
   const { key, fingerprint, timeMs, answer } = record;
   const number = before.number + 1;
   const bytesEver = before.bytesEver + requestBytes(record);
@@ -208,7 +186,7 @@ function addAfter(requests: RequestStore, before: Predecessor, record: NewRecord
 }
 
 /** Whether the queue has more than `bytes`. False if it is empty. */
-function exceeds(requests: RequestStore, queue: RequestQueue, bytes: number): boolean {
+export function exceeds(requests: RequestStore, queue: RequestQueue, bytes: number): boolean {
   const [oldest, newest] = [requests.oldest(queue), requests.newest(queue)];
   if (oldest === null || newest === null) return false;
   // The bytes of the oldest record are missing in the difference. The limit does not need to be exact.

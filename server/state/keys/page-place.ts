@@ -5,8 +5,6 @@
  * a key of it. Such a place has two parts with a NUL between them, which no key has:
  *
  *   a text just before the group, in the order of the listing  NUL  the skipped key
- *
- * A node of an older version takes the whole text for a key. So it begins the group again, and leaves nothing out.
  */
 
 import type { ListQuery } from "../commands/command.ts";

@@ -58,7 +58,7 @@ export const isTombstone = (row: Row | null): boolean =>
 /** Whether the key belongs to an alarm, a message or a deletion. */
 export const isPendingCall = (key: string): boolean => /^[^/]+\/\/\//.test(key);
 
-/** Whether the row lets one node at a time run a method that may end its process (`node/service/guard/`), or on 1.0.0 a slow one. */
+/** Whether the row lets one node at a time run a method that may end its process (`node/service/guard/`). */
 export const isMethodLock = ({ key, expiresMs, value }: Row): boolean =>
   expiresMs !== undefined && value.byteLength <= 16 && /^[^/]+\/\/\/(?:slow\/|trial\.)/.test(key);
 

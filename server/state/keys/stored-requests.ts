@@ -37,7 +37,6 @@ export interface RequestLife {
   readonly results: RequestQueue;
 }
 
-/** Before the feature `lasting-requests`, all records are in `dayLife.keys`. */
 export const dayLife: RequestLife = {
   keys: queueOf(0, requestKnownMs),
   results: queueOf(1, requestKeptMs),

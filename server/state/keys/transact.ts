@@ -3,8 +3,8 @@
  * dropped, and no row has changed.
  *
  * Plain puts and deletes cannot fail. If a transaction has nothing else, as that of `/v1/batch`
- * (`server/features/keys/batch-body.ts`), it changes the rows directly. The result must be equal in every respect,
- * because other versions use the overlay.
+ * (`server/rules/keys/batch-body.ts`), it changes the rows directly. The result must be equal in every respect,
+ * because the overlay defines it.
  */
 
 import { unreachable } from "../../base/assert.ts";
@@ -18,19 +18,13 @@ import { areDatesHeld } from "./expire.ts";
 import { integerBytes, integerOfBytes, isInteger } from "../commands/integer.ts";
 import { JobTurns } from "../jobs/job-turn.ts";
 import type { KeyRange } from "../commands/key-range.ts";
-import type { Features } from "./known-features.ts";
-import {
-  attachProblem,
-  hasRoomFor,
-  putProblem,
-  runOnLeases,
-  tooManyDeadlines,
-} from "./lease-operations.ts";
+import { hasRoomFor, runOnLeases, tooManyDeadlines } from "./lease-operations.ts";
 import { queueOfFailure } from "../rows/job-ends.ts";
 import { nextJobs } from "../jobs/next-jobs.ts";
 import { Overlay, type RowReader, type Rows } from "../rows/rows.ts";
-import { tokenToAdd } from "../jobs/reused-ids.ts";
-import { cancelJob, finishJob, needsLostJob, putJob, type JobEntry } from "../jobs/single-jobs.ts";
+import type { Rules } from "./newest-rules.ts";
+import type { JobEntry } from "../jobs/job-rules.ts";
+import { cancelJob, finishJob, needsLostJob, putJob } from "../jobs/single-jobs.ts";
 import { appendStep } from "../jobs/step-records.ts";
 import {
   isReadOperation,
@@ -64,7 +58,7 @@ export function transact(
   const overlay = needsOverlay(operations, options) ? new Overlay(rows) : null;
   const run = new Run(overlay ?? rows, options);
   const results: TransactionOperationResult[] = [];
-  const finished = options.features.has("job-turns") ? finishFirst(run, operations) : null;
+  const finished = options.rules.jobs.finishesFirst ? finishFirst(run, operations) : null;
   for (const operation of operations) {
     const result = finished?.[results.length] ?? run.do(operation);
     if (result.op === "failed") return { ...result, position: results.length };
@@ -184,7 +178,7 @@ interface RunOptions {
   readonly resultBytesMax: number;
   /** Count the keys of the results too. */
   readonly countsKeys: boolean;
-  readonly features: Features;
+  readonly rules: Rules;
 }
 
 /** Runs the operations of one transaction, and counts what is left of its limits. */
@@ -194,21 +188,19 @@ class Run {
   readonly #bytesMax: number;
   #bytesLeft: number;
   readonly #countsKeys: boolean;
-  readonly #leaseProblem: typeof putProblem;
-  readonly #features: Features;
+  readonly #rules: Rules;
   /** Null unless the last operation was `putJob`. */
   #turns: JobTurns | null = null;
   #deletesLeft = rangeRowsMax;
   #readsLeft = rangeRowsMax;
 
-  constructor(rows: Rows, { revision, resultBytesMax, countsKeys, features }: RunOptions) {
+  constructor(rows: Rows, { revision, resultBytesMax, countsKeys, rules }: RunOptions) {
     this.#rows = rows;
     this.#revision = revision;
     this.#bytesMax = resultBytesMax;
     this.#bytesLeft = resultBytesMax;
     this.#countsKeys = countsKeys;
-    this.#leaseProblem = features.has("exact-lease-counts") ? putProblem : attachProblem;
-    this.#features = features;
+    this.#rules = rules;
   }
 
   do(operation: TransactionOperation): TransactionOperationResult | Failed {
@@ -236,7 +228,7 @@ class Run {
       case "touch": {
         const { key } = operation;
         const expiresMs = expiresMsOf(operation, this.#rows.timeMs);
-        if (!this.#hasRoomForDeadline(key, expiresMs)) return tooManyDeadlines;
+        if (!this.#hasRoomForDeadline(key, expiresMs)) return tooManyDeadlines(this.#rows);
         this.#rows.touch(key, expiresMs);
         const row = this.#rows.get(key);
         this.#deleteIfPassed(operation);
@@ -262,17 +254,11 @@ class Run {
       case "setValue":
         return runOnLeases(this.#rows, operation, this.#revision);
       case "nextJobs":
-        return nextJobs(this.#rows, operation, {
-          ...this.#jobEntry,
-          hasJobOptions: this.#features.has("job-options"),
-          hasJobTurns: this.#features.has("job-turns"),
-          hasJobGroups: this.#features.has("job-groups"),
-        });
+        return nextJobs(this.#rows, operation, this.#jobEntry);
       case "putJob": {
         const step = { ...this.#jobEntry, turns: (this.#turns ??= new JobTurns()) };
-        if (!this.#features.has("job-turns") || operation.placing?.hasNewId)
-          return putJob(this.#rows, operation, step);
-        const token = tokenToAdd(this.#rows, operation, step.hasStepRecords);
+        if (operation.placing?.hasNewId) return putJob(this.#rows, operation, step);
+        const token = step.rules.tokenToAdd(this.#rows, operation, step.rules);
         return putJob(this.#rows, { ...operation, token }, step);
       }
       case "cancelJob":
@@ -289,19 +275,15 @@ class Run {
   }
 
   get #jobEntry(): JobEntry {
-    return {
-      revision: this.#revision,
-      hasStepRecords: this.#features.has("step-records"),
-      hasLateChildResults: this.#features.has("late-child-results"),
-    };
+    return { revision: this.#revision, rules: this.#rules.jobs };
   }
 
   #put(operation: PutOperation): TransactionOperationResult | Failed {
     const { op, key, value, contentType } = operation;
     let { lease } = operation;
     let expiresMs = expiresMsOf(operation, this.#rows.timeMs);
-    if (!this.#hasRoomForDeadline(key, expiresMs)) return tooManyDeadlines;
-    const problem = lease === undefined ? null : this.#leaseProblem(this.#rows, lease, key);
+    if (!this.#hasRoomForDeadline(key, expiresMs)) return tooManyDeadlines(this.#rows);
+    const problem = lease === undefined ? null : this.#rules.putProblem(this.#rows, lease, key);
     if (problem !== null) return problem;
     if (operation.keepsDeadline === true) ({ expiresMs, lease } = this.#rows.get(key) ?? {});
     const row = { key, value, contentType, expiresMs, lease };
@@ -370,7 +352,7 @@ class Run {
     const contentType = row?.contentType ?? null;
     const firstMs =
       row === null && op === "incr" ? expiresMsOf(operation, this.#rows.timeMs) : undefined;
-    if (!this.#hasRoomForDeadline(key, firstMs)) return tooManyDeadlines;
+    if (!this.#hasRoomForDeadline(key, firstMs)) return tooManyDeadlines(this.#rows);
     const expiresMs = row === null ? firstMs : row.expiresMs;
     this.#rows.put(
       { key, value: integerBytes(value), contentType, expiresMs, lease: row?.lease },

@@ -22,7 +22,7 @@ import { executePlain } from "./execute.ts";
 import { addsSoleOccurrence } from "../jobs/held-schedules.ts";
 import { isGateKey } from "../jobs/job-gate.ts";
 import { findRequest } from "./joined-results.ts";
-import { featuresIn } from "./known-features.ts";
+import type { Rules } from "./newest-rules.ts";
 import type { StateMachine } from "./port.ts";
 import {
   isCallResult,
@@ -94,9 +94,13 @@ export const noEffect: WriteEffect = {
 export const addsData: WriteEffect = { ...noEffect, purpose: "adds" };
 
 /** `commands` are one command of the machine of the keys, or all entries of a chain (`commands/batch.ts`). */
-export function effectOfWrite(state: EffectState, commands: readonly Uint8Array[]): WriteEffect {
+export function effectOfWrite(
+  state: EffectState,
+  commands: readonly Uint8Array[],
+  rules: Rules,
+): WriteEffect {
   return state.readRows((rows) => {
-    const trial = new Trial(state, rows);
+    const trial = new Trial(state, rows, rules);
     for (const bytes of commands) {
       const command = decodeCommand(bytes);
       if (command.op === "refused" || command.op === "newer") return addsData;
@@ -110,6 +114,7 @@ export function effectOfWrite(state: EffectState, commands: readonly Uint8Array[
 class Trial {
   readonly #state: EffectState;
   readonly #rows: RowReader;
+  readonly #rules: Rules;
   readonly #overlay: Overlay;
   #revision: number;
   /** The operations that have run. */
@@ -123,8 +128,9 @@ class Trial {
   #reads = false;
   #writes = false;
 
-  constructor(state: EffectState, rows: RowState) {
+  constructor(state: EffectState, rows: RowState, rules: Rules) {
     this.#state = state;
+    this.#rules = rules;
     this.#rows = rows;
     this.#overlay = new Overlay(unchangeable(rows));
     this.#revision = state.applied.appliedIndex;
@@ -135,8 +141,7 @@ class Trial {
     const plain = isOnce ? command.command : command;
     if (isOnce && !this.#isExecuted(command)) return this.#note(plain, null);
     const revision = ++this.#revision as Index;
-    const features = featuresIn(this.#state.applied.configuration);
-    const result = executePlain(this.#overlay, plain, { revision, isOnce, features });
+    const result = executePlain(this.#overlay, plain, { revision, isOnce, rules: this.#rules });
     this.#note(plain, result);
     if (!isOnce) return;
     this.#requestKeys.push(command.requestKey);

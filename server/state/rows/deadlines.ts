@@ -2,8 +2,6 @@
 
 import { isDate } from "../commands/dates.ts";
 
-/** Maximum number of rows with a deadline, until the feature `unlimited-expiry` is in force. */
-export const deadlinesMax = 500_000;
 /** Number of expired rows after which an `expire` command stops. The keys of a lease are not split. */
 export const expiredPerEntry = 400;
 
@@ -21,9 +19,9 @@ export const compareDeadlines = (a: Deadline, b: Deadline): number =>
   a.timeMs - b.timeMs || (a.key < b.key ? -1 : 1);
 
 export interface DeadlinesReader {
-  /** Whether `deadlinesMax` holds for the entry that is being applied. It is set before each command. */
-  isLimited: boolean;
-  /** Use it only while `isLimited`, because a large index takes long to count. */
+  /** `Rules.deadlinesMax` of the entry that is being applied. It is set before each command. */
+  countMax: number;
+  /** Use it only if `countMax` is finite, because a large index takes long to count. */
   readonly count: number;
   /** The earliest end of a time to live. Null if no row has one. */
   readonly next: Deadline | null;
@@ -34,7 +32,7 @@ export interface DeadlinesReader {
 
 /** Deadlines in memory. */
 export class Deadlines implements DeadlinesReader {
-  isLimited = true;
+  countMax = Infinity;
   readonly #ttls = new DeadlineHeap();
   readonly #dates = new DeadlineHeap();
 

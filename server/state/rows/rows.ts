@@ -278,10 +278,10 @@ export class Overlay implements Rows {
   /** The count is too high if a row with a deadline was changed. The limit does not need to be exact. */
   get deadlines(): DeadlinesReader {
     const base = this.#base.deadlines;
-    if (!base.isLimited) return base;
+    if (base.countMax === Infinity) return base;
     const has = (key: string): boolean => base.has(key);
-    const { count, next, nextDate } = base;
-    return { isLimited: true, count: count + this.#newDeadlines, next, nextDate, has };
+    const { countMax, count, next, nextDate } = base;
+    return { countMax, count: count + this.#newDeadlines, next, nextDate, has };
   }
 
   /** The counts are too high if a leased row was changed. The limits do not need to be exact. */

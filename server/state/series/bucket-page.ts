@@ -4,8 +4,8 @@
  *
  * - *Packed*: values of `packed.ts`, whose `number` is a place in the page. New buckets are appended. After late
  *   values, a place occurs several times, and its buckets are added up in their order.
- * - *Plain*: every place up to the last bucket that has values (`buckets.ts`). It is written until the feature
- *   `series-blocks` is in force. Such a page stays as it is until it gets another bucket, or expires.
+ * - *Plain*: every place up to the last bucket that has values (`buckets.ts`). Only `earlier/plain-series.ts`
+ *   writes it. Such a page stays as it is until it gets another bucket, or expires.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -30,11 +30,6 @@ const plainBytesMax = pageBuckets * bucketBytes;
 
 /** The content of a page after buckets are added to it. `before` is null if the page is new. */
 export type PageWriter = (before: PageContent | null, added: readonly PageBucket[]) => PageContent;
-
-export const plainPageWith: PageWriter = (before, added) => ({
-  value: placesOf(before, added).slice(),
-  contentType: null,
-});
 
 export const packedPageWith: PageWriter = (before, added) => {
   if (before === null || before.contentType === packedType) {
@@ -73,7 +68,7 @@ const places = new Uint8Array(plainBytesMax);
 const placesView = viewOf(places);
 
 /** The page in its plain form. The next call overwrites the result. */
-function placesOf(before: PageContent | null, added: readonly PageBucket[]): Uint8Array {
+export function placesOf(before: PageContent | null, added: readonly PageBucket[]): Uint8Array {
   places.fill(0);
   let end = 0;
   const add = ({ number, bucket }: PageBucket): void => {

@@ -18,19 +18,17 @@
  * ordinary rows. So checksums, snapshots, backups and the comparison of nodes cover them, and a start rebuilds nothing.
  */
 
-import { afterKey, prefixRange } from "../commands/key-range.ts";
+import { afterKey, prefixRange, type KeyRange } from "../commands/key-range.ts";
 import type {
   AddToSeriesCommand,
   DeleteSeriesCommand,
   SeriesCommand,
   SeriesResult,
 } from "../commands/series.ts";
-import type { LogEntry } from "../../raft/entry.ts";
+import type { Index, LogEntry } from "../../raft/entry.ts";
 import { expiredPerEntry } from "../rows/deadlines.ts";
 import { firstKeysIn, type Rows } from "../rows/rows.ts";
-import { packedPageWith, plainPageWith } from "./bucket-page.ts";
-import { groupedBy } from "../commands/grouped.ts";
-import { numberedValue } from "./open-buckets.ts";
+import { packedPageWith as pageWith } from "./bucket-page.ts";
 import { PendingValues, type TreeLimits } from "./pending-values.ts";
 import { lengthen } from "./series-levels.ts";
 import { SeriesMerge } from "./series-merge.ts";
@@ -39,11 +37,7 @@ import { pagesOfSeries, seriesKey } from "./series-rows.ts";
 import { runsOfCommand } from "./value-blocks.ts";
 
 export interface SeriesEntry extends Pick<LogEntry, "index" | "timeMs"> {
-  /**
-   * Null until the feature `series-blocks` is in force. Then a command writes the same rows as earlier versions do: it
-   * merges its values at once, into plain pages.
-   */
-  readonly tree: TreeLimits | null;
+  readonly tree: TreeLimits;
 }
 
 export function runSeriesCommand(
@@ -59,28 +53,27 @@ export function runSeriesCommand(
 
 function add(rows: Rows, { values, nowMs }: AddToSeriesCommand, entry: SeriesEntry): void {
   const { index: revision, timeMs, tree } = entry;
-  const pageWith = tree === null ? plainPageWith : packedPageWith;
   // One of both clocks may be ahead by far, and must not delete anything.
   const merge = new SeriesMerge(rows, { revision, nowMs: Math.min(nowMs, timeMs), pageWith });
-  if (tree !== null) {
-    new PendingValues(rows, revision, tree).add(runsOfCommand(values, nowMs), merge);
-    return;
-  }
-  for (const [name, own] of groupedBy(values, (value) => value.name)) {
-    const numbered = own.map((value) => numberedValue(value, nowMs));
-    merge.add(name, numbered);
-  }
+  new PendingValues(rows, revision, tree).add(runsOfCommand(values, nowMs), merge);
+}
+
+/** The pending values of a series are deleted with its last row. */
+function deleteSome(rows: Rows, command: DeleteSeriesCommand, entry: SeriesEntry): SeriesResult {
+  const { result, names } = deleteMerged(rows, command, entry.index);
+  if (names !== null) new PendingValues(rows, entry.index, entry.tree).remove(names);
+  return result;
 }
 
 /**
- * Deletes at most `expiredPerEntry` rows of series, so that no entry takes long. The row of a series and its pending
- * values are deleted after its pages.
+ * Deletes at most `expiredPerEntry` rows of series, so that no entry takes long. The row of a series is deleted after its
+ * pages. `names` covers the series that have no rows left, and is null if there are none.
  */
-function deleteSome(
+export function deleteMerged(
   rows: Rows,
   { name, isPrefix }: DeleteSeriesCommand,
-  { index: revision, tree }: SeriesEntry,
-): SeriesResult {
+  revision: Index,
+): { readonly result: SeriesResult; readonly names: KeyRange | null } {
   const range = isPrefix ? prefixRange(name) : { start: name, end: afterKey(name) };
   const found = seriesNamesIn(rows, range, expiredPerEntry);
   let left = expiredPerEntry;
@@ -96,9 +89,7 @@ function deleteSome(
     left--;
   }
   const last = found[deleted - 1];
-  if (tree !== null && last !== undefined) {
-    new PendingValues(rows, revision, tree).remove({ start: name, end: afterKey(last) });
-  }
+  const names = last === undefined ? null : { start: name, end: afterKey(last) };
   const more = deleted < found.length || found.length === expiredPerEntry;
-  return { op: "series", deleted, more, revision };
+  return { result: { op: "series", deleted, more, revision }, names };
 }

@@ -6,6 +6,7 @@ import { encodeCommand } from "../../../server/state/commands/command-codec.ts";
 import { indexSteps } from "../../../server/state/commands/field-index.ts";
 import { prefixRange } from "../../../server/state/commands/key-range.ts";
 import { transactionOf } from "../../../server/state/commands/transaction.ts";
+import { newestRules } from "../../../server/state/keys/newest-rules.ts";
 import { effectOfWrite } from "../../../server/state/keys/write-effect.ts";
 import { Random } from "../../raft/random.ts";
 import {
@@ -135,7 +136,7 @@ test("the effect of a write on a quota includes its entries", () => {
     const put = (key: string, value: object) =>
       ({ op: "put", key, value: utf8Bytes(JSON.stringify(value)), contentType: null }) as const;
     const purposeOf = (command: Parameters<typeof encodeCommand>[0]) =>
-      effectOfWrite(scene.store, [encodeCommand(command)]).purpose;
+      effectOfWrite(scene.store, [encodeCommand(command)], newestRules).purpose;
     scene.do(put("k", { b: "x".repeat(200) }));
     const smaller = put("k", { a: "x".repeat(150) });
     assert.is(purposeOf(smaller), "frees");

@@ -18,6 +18,7 @@ import {
   transactionOf,
   type TransactionCommand,
 } from "../../../server/state/commands/transaction.ts";
+import { rulesIn } from "../../../server/state/rules.ts";
 import { execute } from "../../../server/state/keys/execute.ts";
 import { knownFeatures } from "../../../server/state/keys/known-features.ts";
 import { requestKeptMs } from "../../../server/state/keys/stored-requests.ts";
@@ -49,7 +50,7 @@ function machine() {
   const run = (command: Command, timeMs = 0) =>
     execute(rows, requests, {
       ...{ command, entry: { index: index(++at), timeMs } },
-      features: new Set(["result-codes", "lasting-requests"]),
+      rules: rulesIn({ features: ["result-codes", "lasting-requests"] }),
     });
   return { rows, requests, run };
 }

@@ -28,6 +28,7 @@ import {
 } from "../../../server/state/commands/transaction.ts";
 import { groupIn, groupKeyOf, laneOfGroup } from "../../../server/state/jobs/job-groups.ts";
 import { jobStateIn, triedState, untriedState } from "../../../server/state/jobs/job-state.ts";
+import { rulesIn } from "../../../server/state/rules.ts";
 import { execute } from "../../../server/state/keys/execute.ts";
 import { baseline, knownFeatures } from "../../../server/state/keys/known-features.ts";
 import type { JobOptions } from "../../../server/store/jobs.ts";
@@ -42,15 +43,15 @@ class Queue {
   entries = 0;
   readonly #rows = new MapRows(this.stored, () => this.changes++);
   readonly #requests = new MapRequests();
-  readonly #features;
+  readonly #rules;
 
   constructor(features = knownFeatures) {
-    this.#features = new Set(features);
+    this.#rules = rulesIn({ features });
   }
 
   run(command: Command) {
     const entry = { index: ++this.entries as Index, timeMs: this.nowMs };
-    return execute(this.#rows, this.#requests, { command, entry, features: this.#features });
+    return execute(this.#rows, this.#requests, { command, entry, rules: this.#rules });
   }
 
   do(...then: TransactionOperation[]) {

@@ -7,6 +7,7 @@ import { index } from "../../../server/raft/entry.ts";
 import { WatchedRows, type RowChanged } from "../../../server/state/keys/changes.ts";
 import type { Command, CommandResult } from "../../../server/state/commands/command.ts";
 import type { Row } from "../../../server/state/commands/row.ts";
+import { rulesIn } from "../../../server/state/rules.ts";
 import { execute } from "../../../server/state/keys/execute.ts";
 import type { Feature } from "../../../server/state/keys/known-features.ts";
 import { list } from "../../../server/state/keys/listing.ts";
@@ -42,7 +43,11 @@ class Scene {
 
   do(command: Command): CommandResult {
     const entry = { index: index(++this.revision), timeMs: this.timeMs };
-    return execute(this.#watched, this.#requests, { command, entry, features: this.features });
+    return execute(this.#watched, this.#requests, {
+      command,
+      entry,
+      rules: rulesIn({ features: [...this.features] }),
+    });
   }
 
   run(operation: TransactionOperation, ...conditions: TransactionCondition[]): CommandResult {

@@ -14,6 +14,7 @@ import type { Row } from "../../../../server/state/commands/row.ts";
 import { transactionOf } from "../../../../server/state/commands/transaction.ts";
 import type { Index } from "../../../../server/raft/entry.ts";
 import { WatchedRows, type ChangeSink } from "../../../../server/state/keys/changes.ts";
+import { rulesIn } from "../../../../server/state/rules.ts";
 import { execute } from "../../../../server/state/keys/execute.ts";
 import { list } from "../../../../server/state/keys/listing.ts";
 import { Random } from "../../../raft/random.ts";
@@ -48,7 +49,11 @@ class State {
       replaced() {},
     };
     const rows = new WatchedRows(this.#rows, sink);
-    return execute(rows, this.#requests, { command, entry, features: new Set(["result-codes"]) });
+    return execute(rows, this.#requests, {
+      command,
+      entry,
+      rules: rulesIn({ features: ["result-codes"] }),
+    });
   }
 
   add(id: string, ttlMs: number, value = tokenBytes(stored(`n${id}`))): void {

@@ -6,6 +6,7 @@ import { index } from "../../../../server/raft/entry.ts";
 import { WatchedRows } from "../../../../server/state/keys/changes.ts";
 import type { Command } from "../../../../server/state/commands/command.ts";
 import type { Row } from "../../../../server/state/commands/row.ts";
+import { rulesIn } from "../../../../server/state/rules.ts";
 import { execute } from "../../../../server/state/keys/execute.ts";
 import {
   transactionOf,
@@ -60,7 +61,11 @@ class Scene {
     this.applied++;
     const entry = { index: index(this.applied), timeMs: this.applied };
     const watched = new WatchedRows(this.rows, this.watches);
-    execute(watched, this.requests, { command, entry, features: new Set(["result-codes"]) });
+    execute(watched, this.requests, {
+      command,
+      entry,
+      rules: rulesIn({ features: ["result-codes"] }),
+    });
     this.watches.applied(index(this.applied));
   }
 

@@ -6,6 +6,7 @@ import { index, type Index } from "../../../../server/raft/entry.ts";
 import { WatchedRows } from "../../../../server/state/keys/changes.ts";
 import type { Command } from "../../../../server/state/commands/command.ts";
 import type { Row } from "../../../../server/state/commands/row.ts";
+import { rulesIn } from "../../../../server/state/rules.ts";
 import { execute } from "../../../../server/state/keys/execute.ts";
 import { indexKeyOf } from "../../../../server/state/jobs/job-index.ts";
 import { prefixRange } from "../../../../server/state/commands/key-range.ts";
@@ -62,8 +63,8 @@ class Scene {
     for (const command of commands) {
       this.applied++;
       const entry = { index: index(this.applied), timeMs: this.logTimeMs };
-      const features = new Set(["result-codes"] as const);
-      execute(this.#watched, this.#requests, { command, entry, features });
+      const rules = rulesIn({ features: ["result-codes"] });
+      execute(this.#watched, this.#requests, { command, entry, rules });
       this.watches.applied(index(this.applied));
     }
   }

@@ -8,6 +8,7 @@ import type { Query } from "../../../../server/state/commands/command.ts";
 import type { Row } from "../../../../server/state/commands/row.ts";
 import { bucketOf, type SeriesCommand } from "../../../../server/state/commands/series.ts";
 import type { TreeLimits } from "../../../../server/state/series/pending-values.ts";
+import { runPlainSeriesCommand } from "../../../../server/state/earlier/plain-series.ts";
 import { runSeriesCommand } from "../../../../server/state/series/series.ts";
 
 const dayMs = 86_400_000;
@@ -36,8 +37,9 @@ export class SeriesRows {
 
   run(command: SeriesCommand, timeMs: number) {
     this.changed = new Set();
-    const entry = { index: index(++this.#entries), timeMs, tree: this.tree };
-    return runSeriesCommand(this.#machine, command, entry);
+    const entry = { index: index(++this.#entries), timeMs, tree: this.tree ?? smallTree };
+    const run = this.tree === null ? runPlainSeriesCommand : runSeriesCommand;
+    return run(this.#machine, command, entry);
   }
 
   ask(query: Query) {

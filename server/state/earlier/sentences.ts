@@ -1,13 +1,20 @@
 /**
- * The sentences that commit 5eab9d2 stored in the results of idempotent requests. While a cluster has nodes
- * of that version, this version must store equal bytes, or the nodes would have different states. So these
- * sentences never change, even where their English could be better.
+ * Before the feature `result-codes` (0.2), the stored result of a rejected request had a sentence. Replay must store equal
+ * bytes, so these sentences never change, even where their English could be better.
  */
 
-import type { Rejection } from "../commands/rejection.ts";
 import { unreachable } from "../../base/assert.ts";
+import type { CommandResult } from "../commands/command.ts";
+import { rejectionCode, type Rejection } from "../commands/rejection.ts";
 
-export function releasedSentence({ reason, key, numbers: [a, b] }: Rejection): string {
+/** Converts a rejection to the form that is stored, so that a repeated request gets an equal answer. */
+export function withSentence(result: CommandResult): CommandResult {
+  if (result.op !== "failed" || "sentence" in result.why) return result;
+  const code = rejectionCode(result.why.reason);
+  return { ...result, why: { code, sentence: releasedSentence(result.why) } };
+}
+
+function releasedSentence({ reason, key, numbers: [a, b] }: Rejection): string {
   const keyText = JSON.stringify(key);
   switch (reason) {
     case "deadlinesFull":

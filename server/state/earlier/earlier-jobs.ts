@@ -1,0 +1,78 @@
+/** Jobs before the features `step-records` and `job-groups` (1.4.0), `job-turns` (1.2.0) and `job-options` (1.1.0). */
+
+import { decodeJson } from "../../base/json.ts";
+import {
+  dueKey,
+  isInGroupLane,
+  jobStateBytes,
+  valueKeyOfJob,
+  type JobState,
+} from "../commands/job-rows.ts";
+import type { JobObservers } from "../jobs/job-index.ts";
+import type { JobRules } from "../jobs/job-rules.ts";
+import { fieldsOf, firstFields, takenState, usesSteps } from "../jobs/job-state.ts";
+import type { Feature } from "../keys/known-features.ts";
+
+export function earlierJobRules(newest: JobRules, has: (feature: Feature) => boolean): JobRules {
+  let rules = newest;
+  if (!has("step-records")) rules = beforeSteps(rules);
+  if (!has("job-groups")) rules = beforeGroups(rules);
+  if (!has("job-turns")) rules = beforeTurns(rules);
+  if (!has("job-options")) rules = beforeOptions(rules);
+  return rules;
+}
+
+const lacking =
+  (later: JobRules, missing: Partial<JobObservers>): JobRules["observersOf"] =>
+  (...given) => ({ ...later.observersOf(...given), ...missing });
+
+/** A job has no pages and no parent, and a take drops the fields of steps. */
+const beforeSteps = (later: JobRules): JobRules => ({
+  ...later,
+  observersOf: lacking(later, { steps: null }),
+  stateIn: (bytes) => withoutSteps(later.stateIn(bytes)),
+  stateToTake: (bytes) => withoutSteps(later.stateToTake(bytes)),
+  removePages: () => {},
+});
+
+const withoutSteps = (state: JobState): JobState =>
+  usesSteps(state)
+    ? { ...state, clearedLeases: undefined, suspension: undefined, parent: undefined }
+    : state;
+
+/** A key in the lane of a group is no job, and a take drops the group. */
+const beforeGroups = (later: JobRules): JobRules => ({
+  ...later,
+  observersOf: lacking(later, { groups: null }),
+  isIndexed: (parts) => !isInGroupLane(parts.lane) && later.isIndexed(parts),
+  stateToTake: (bytes) => withoutGroup(later.stateToTake(bytes)),
+});
+
+const withoutGroup = (state: JobState): JobState =>
+  state.group === undefined ? state : { ...state, group: undefined, groupMax: undefined };
+
+/** A key with a turn is no job. No id is reused, no concurrency limited, no schedule held, and no lost lease counted. */
+const beforeTurns = (later: JobRules): JobRules => ({
+  ...later,
+  observersOf: lacking(later, { taken: null, held: null }),
+  isIndexed: (parts) => parts.turn === 0 && later.isIndexed(parts),
+  finishesFirst: false,
+  tokenToAdd: (_, { token }) => token,
+  canTake: ({ turn }) => turn === 0,
+  concurrencyOf: () => null,
+  takenBytes: (state) =>
+    jobStateBytes({ ...takenState(state), errorDetail: undefined, lostLeases: undefined }),
+});
+
+/** A queue has one lane, no index and no limits. A take keeps only the first fields, and a finish leaves nothing. */
+const beforeOptions = (later: JobRules): JobRules => ({
+  ...later,
+  indexed: () => null,
+  finishBeforeTake(rows, { queue, token }) {
+    const isHeld = rows.remove(dueKey(queue, token)) !== null;
+    if (isHeld) rows.remove(valueKeyOfJob(queue, token));
+    return isHeld;
+  },
+  needsGate: () => false,
+  stateToTake: (bytes) => firstFields(fieldsOf(decodeJson(bytes))),
+});

@@ -1,0 +1,33 @@
+/**
+ * The parts of applying an entry that depend on the features of its configuration. A new feature that changes what an
+ * entry does adds a member here. `../rules.ts` chooses the members for a configuration.
+ */
+
+import type { CommandResult } from "../commands/command.ts";
+import { jobRules, type JobRules } from "../jobs/job-rules.ts";
+import { runSeriesCommand } from "../series/series.ts";
+import { putProblem } from "./lease-operations.ts";
+import { remember, sweepRequests } from "./once.ts";
+
+export interface Rules {
+  /** The result of an idempotent command on keys, as it is stored and returned. */
+  readonly storedForm: (result: CommandResult) => CommandResult;
+  readonly remember: typeof remember;
+  readonly sweepRequests: typeof sweepRequests;
+  /** Maximum number of rows with a deadline. */
+  readonly deadlinesMax: number;
+  readonly putProblem: typeof putProblem;
+  readonly runSeriesCommand: typeof runSeriesCommand;
+  readonly jobs: JobRules;
+}
+
+/** The rules if every feature is in force. */
+export const newestRules: Rules = {
+  storedForm: (result) => result,
+  remember,
+  sweepRequests,
+  deadlinesMax: Infinity,
+  putProblem,
+  runSeriesCommand,
+  jobs: jobRules,
+};
