@@ -90,8 +90,6 @@ export class MachineFile {
   isDamaged = false;
   /** The disk has no space, so flushes and checkpoints fail. */
   isFull = false;
-  /** The file is marked as one that versions without features cannot open. The simulator does not enforce this. */
-  needsFeatures = false;
   /**
    * If not 0, the file simulates a changed state that the node cannot detect alone. The number changes only
    * the checksum `stateMark`. The rows stay correct. Otherwise clients could read wrong values before the
@@ -131,7 +129,6 @@ export class MachineFile {
     this.#transactions = [];
     this.incoming.saved = null;
     this.isDamaged = false;
-    this.needsFeatures = false;
     this.silentChange = 0;
   }
 
@@ -140,7 +137,6 @@ export class MachineFile {
     this.#rows = rows;
     this.#state = state;
     this.#transactions = [];
-    this.needsFeatures ||= state.applied.configuration?.features !== undefined;
     this.silentChange = 0;
   }
 
@@ -493,12 +489,6 @@ export class SimMachine implements StateMachine {
         this.#sink?.replaced(applied.appliedIndex);
       },
     };
-  }
-
-  needFeatures(): "done" | "full" {
-    if (!this.#file.needsFeatures && this.#file.isFull) return "full";
-    this.#file.needsFeatures = true;
-    return "done";
   }
 
   close(): void {

@@ -45,7 +45,7 @@ function readAt<T>(
   const { disk, driver, directory, group } = options;
   return withCopy(`${directory}/state.sqlite`, (path) => {
     const ownership = ownershipOf(options, null);
-    const state = KeyValueStore.open({ driver, path, ownership });
+    const state = KeyValueStore.open({ driver, path, ownership, keepsFormat: true });
     if (!state.ok) return null;
     const { store } = state;
     try {

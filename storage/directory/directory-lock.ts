@@ -2,8 +2,8 @@
  * Prevents two processes from using one directory. There are two locks, and the system releases both when the process ends,
  * even after a crash:
  *
- * - SQLite's lock on the empty database `lock`. It also excludes other threads, other machines on a network disk, and versions
- *   before 1.3.0. But it is a POSIX lock, which is lost if the program around a node reads or copies that file.
+ * - SQLite's lock on the empty database `lock`. It also excludes other threads, and other machines on a network disk.
+ *   But it is a POSIX lock, which is lost if the program around a node reads or copies that file.
  * - A `flock` on the directory, which survives such a read. It is taken first, so that a rejected process leaves the other lock alone.
  *
  * So after such a read, a process that takes no `flock` can get in. `confirm` tells the node, which must then write nothing more.

@@ -115,7 +115,7 @@ const applyBytes = 2 << 20;
 const expiriesPerSync = 25;
 
 /**
- * Maximum index that follows from the clock. A wrong clock must not use up all indexes, which end at 2^48 in earlier versions.
+ * Maximum index that follows from the clock. A wrong clock must not use up all indexes.
  */
 const clockIndexMax = 2 ** 47;
 

@@ -1,6 +1,6 @@
 /**
  * The kept copies of a standby (`server/features/standby/kept-copies.ts`). A directory `group-G` has its origin in the file
- * `origin`, and is renamed to `kept-group-G`. Earlier versions ignore both names.
+ * `origin`, and is renamed to `kept-group-G`.
  */
 
 import type { KeptCopies, KeptCopy, ShardOrigin } from "../../server/ports.ts";

@@ -1,4 +1,4 @@
-/** The file `suspended-standbys`: the standbys that an operator has suspended at this node. Earlier versions ignore it. */
+/** The file `suspended-standbys`: the standbys that an operator has suspended at this node. */
 
 import type { SuspensionStore } from "../../server/ports.ts";
 import { verifiedText, withChecksum } from "../disk/checksummed-text.ts";

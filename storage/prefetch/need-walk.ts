@@ -103,22 +103,16 @@ export class NeedWalk {
 
   #key(key: string, use: KeyNeed["use"]): void {
     const sought = [key];
-    const root = this.#state.rootOf(keyIndex);
-    if (root === 0) {
-      // An earlier version has created the table without rowids.
-      this.#row(key, key, use);
-    } else {
-      this.#trees.search(root, {
-        sought,
-        newBytes: use === "delete" ? 0 : null,
-        found: ([, rowid = null]) => this.#row(key, rowid, use),
-        missing: () => {
-          if (use === "read" || use === "keys") this.#touch(twinNames[keyIndex], sought, null);
-          else if (use !== "delete") this.#touchBoth(keyIndex, sought, key.length + otherBytes);
-        },
-      });
-    }
-    if (use === "delete" || root === 0) this.#touch(twinNames[keyIndex], sought, 0);
+    this.#trees.search(this.#state.rootOf(keyIndex), {
+      sought,
+      newBytes: use === "delete" ? 0 : null,
+      found: ([, rowid = null]) => this.#row(key, rowid, use),
+      missing: () => {
+        if (use === "read" || use === "keys") this.#touch(twinNames[keyIndex], sought, null);
+        else if (use !== "delete") this.#touchBoth(keyIndex, sought, key.length + otherBytes);
+      },
+    });
+    if (use === "delete") this.#touch(twinNames[keyIndex], sought, 0);
     if (typeof use === "string") return;
     const bytes = key.length + otherBytes;
     if (use.expiresMs !== undefined) this.#touchBoth("kv_expires", [use.expiresMs, key], bytes);
@@ -127,11 +121,11 @@ export class NeedWalk {
   }
 
   /** A change needs the old value too, because the history stores it. */
-  #row(key: string, place: Column, use: KeyNeed["use"]): void {
+  #row(key: string, rowid: Column, use: KeyNeed["use"]): void {
     const isChanged = use !== "read" && use !== "keys";
     const newBytes = typeof use === "string" ? 0 : key.length + use.valueBytes + otherBytes;
     this.#trees.search(this.#state.rootOf(userTable.name), {
-      sought: [place],
+      sought: [rowid],
       newBytes: isChanged ? newBytes : null,
       skipsValue: use === "keys" || this.#stride > 1,
       overflows: () => this.#touch("kv_large", [key], isChanged ? 0 : null),
@@ -147,7 +141,6 @@ export class NeedWalk {
   }
 
   #range({ range, limit, use, reverse, bytesMax, related }: RangeNeed): void {
-    const hasRowids = this.#state.rootOf(keyIndex) !== 0;
     const [from, to] = [[columnOfKey(range.start)], [columnOfKey(range.end)]];
     // The leaves at the ends of a deleted range are balanced with their neighbours, like a leaf that overflows.
     if (use === "delete") for (const end of [from, to]) this.#touchBoth(keyIndex, end, pageBytes);
@@ -161,7 +154,7 @@ export class NeedWalk {
         use === "count"
           ? null
           : (key, rowid) => {
-              this.#row(key, hasRowids ? rowid : key, use);
+              this.#row(key, rowid, use);
               for (const need of related?.(keyOfColumn(key)) ?? []) this.add(need);
             },
     });

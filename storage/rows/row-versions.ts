@@ -20,7 +20,7 @@ const createRevisionNumber = 1;
 
 /** The version of a row in the table, and its rowid. */
 export interface StoredVersion extends RowVersion {
-  /** 0 if the rowid is unknown, or the table has no rowids. */
+  /** 0 if the rowid is unknown. */
   readonly rowid: number;
   readonly hasDeadline: boolean;
   /** The lease that the row is attached to. */

@@ -126,8 +126,8 @@ export class StoredRows {
     { reverse, keysOnly, indexOnly }: ScanOptions,
   ): Generator<Row> {
     if (this.#emptyRanges.get(start) === end) return;
-    const { hasRowids, scanIndex, scanKeys, scanRows, twins } = this.#statements;
-    const skipsRows = indexOnly === true && hasRowids && twins.exist;
+    const { scanIndex, scanKeys, scanRows, twins } = this.#statements;
+    const skipsRows = indexOnly === true && twins.exist;
     const rowScans = keysOnly ? scanKeys : scanRows;
     const scans = skipsRows ? scanIndex : rowScans;
     let [from, to] = [start, end];
@@ -185,14 +185,10 @@ export class StoredRows {
     return found;
   }
 
-  /**
-   * Returns `found` if the twin agrees that the key exists, or that it does not. With rowids, a row needs no
-   * twin: both the index and the table have it. Without rowids, it could be the remains of a deleted row.
-   */
+  /** Returns `found`. If it is null, the twin must lack the key too. A row needs no twin, because both the index and the table have it. */
   #confirmed(key: string, found: SqliteRow | null): SqliteRow | null {
-    const { twins, hasRowids, findInTwin } = this.#statements;
-    if ((found !== null && hasRowids) || !twins.exist) return found;
-    if ((findInTwin().get(key) === null) === (found === null)) return found;
+    const { twins, findInTwin } = this.#statements;
+    if (found !== null || !twins.exist || findInTwin().get(key) === null) return found;
     throw twins.differing(keyIndex);
   }
 

@@ -62,15 +62,14 @@ export class ClosedState {
   }
 
   /**
-   * Durably stores `wanted` and the owner. The format of the file stays, because its indexes do. Returns the stored
-   * content of `meta`. Throws `StateDamaged` if the file has other hashes.
+   * Durably stores `wanted` and the owner. The format of the file stays, because its indexes do. Throws
+   * `StateDamaged` if the file has other hashes.
    */
-  relabel(wanted: StateMeta, owner: number): StateMeta {
+  relabel(wanted: StateMeta, owner: number): void {
     const database = this.#driver.open(this.#path);
-    let meta: StateMeta;
     try {
       configure(database);
-      meta = relabelled(database, wanted);
+      const meta = relabelled(database, wanted);
       database.exec("BEGIN IMMEDIATE");
       saveOwner(database, owner);
       saveMeta(prepareSaveMeta(database), meta);
@@ -81,7 +80,6 @@ export class ClosedState {
     }
     // Apple's SQLite keeps the empty file.
     removeLarge(`${this.#path}-wal`);
-    return meta;
   }
 }
 
@@ -89,6 +87,5 @@ function relabelled(database: SqliteDatabase, wanted: StateMeta): StateMeta {
   const found = openSchema(database);
   if (JSON.stringify(hashesOf(found)) !== JSON.stringify(hashesOf(wanted)))
     throw new StateDamaged(database.path, "it does not have the expected hashes");
-  const needsFeatures = found.needsFeatures || wanted.needsFeatures;
-  return { ...wanted, needsFeatures, isTwinned: found.isTwinned };
+  return { ...wanted, format: found.format };
 }

@@ -36,7 +36,6 @@ import { StateCheckpoint, type FileSyncs } from "./checkpoint.ts";
 import { appliedState, CurrentState, digestOf } from "./current-state.ts";
 import { StateShrinking } from "./shrinking.ts";
 import { SqliteStateView, type StateViewOptions } from "./state-view.ts";
-import { createTwins, lacksTemporaryFiles, type MigrationObstacle } from "./twin-migration.ts";
 
 /** A page in the write-ahead log, with its header. */
 const walPageBytes = pageBytes + 24;
@@ -102,7 +101,7 @@ export class StateDatabase {
     this.#database = database;
     this.#statements = prepareStatements(database);
     this.current = new CurrentState(database, this.#statements, meta);
-    this.prefetcher = new StatePrefetcher(database, this.#statements.twins, this.current);
+    this.prefetcher = new StatePrefetcher(database, this.current);
     this.#checkpoint = new StateCheckpoint(database, this.#statements, syncs);
     this.#shrinking = new StateShrinking(database);
     this.#flushed = this.current.meta();
@@ -171,6 +170,10 @@ export class StateDatabase {
     const pages = Math.min(requests.indexBytes, this.#stateBytes) / pageBytes;
     const countThen = (scatteredCount * bytes) / appliedBytes;
     return 2 * countThen > pages ? 0 : this.#indexCopies * scatteredCount;
+  }
+
+  get lacksTwins(): boolean {
+    return !this.#statements.twins.exist;
   }
 
   /** An index and its twin, if the database has twins. */
@@ -327,63 +330,6 @@ export class StateDatabase {
     if (this.#unwrittenBytes < unwrittenBytesMax) return;
     this.#unwrittenBytes = 0;
     this.#checkpoint.startWriting(this.#stateBytes);
-  }
-
-  // ------------------------------------------------------------------ format
-
-  /** See `StateMachine`. Durable when this returns "done". */
-  needFeatures(): "done" | "full" {
-    return this.current.needsFeatures ? "done" : this.#changeFormat({ needsFeatures: true });
-  }
-
-  /**
-   * Adds the twins of the indexes, if their feature is in force and the database has at most `bytesMax` bytes.
-   * Returns null if nothing is left to do.
-   */
-  addTwins(bytesMax: number): MigrationObstacle | null {
-    const { twins } = this.#statements;
-    if (!this.current.lacksTwins || this.#isTrial) return null;
-    if (this.#stateBytes + this.#walBytes > bytesMax) return "large";
-    try {
-      const format = { needsFeatures: true, isTwinned: true };
-      twins.exist = this.#changeFormat(format, () => createTwins(this.#database)) === "done";
-    } catch (error) {
-      if (lacksTemporaryFiles(error)) return "unsorted";
-      throw error;
-    }
-    if (twins.exist) return null;
-    // The write-ahead log keeps the space of the failed transaction until it is truncated.
-    this.#measureWal();
-    this.sync();
-    return "full";
-  }
-
-  /** Runs `migrate` and stores the format in one transaction. Durable when this returns "done". */
-  #changeFormat(format: Partial<StateMeta>, migrate?: () => void): "done" | "full" {
-    // A flush that is under way writes its rows again later.
-    if (this.#isInTransaction) this.#endTransaction();
-    const marked = { ...this.#flushed, ...format };
-    this.#settle();
-    try {
-      // With this setting, the commit also syncs the write-ahead log.
-      this.#database.exec("PRAGMA main.synchronous = FULL");
-      this.#begin();
-      migrate?.();
-      saveMeta(this.#statements.saveMeta, marked);
-      this.#statements.commit.run();
-    } catch (error) {
-      this.#endTransaction();
-      if (isFullDatabase(error)) return "full";
-      throw asDamage(this.path, error);
-    } finally {
-      this.#resetSyncs();
-    }
-    this.#isInTransaction = false;
-    this.current.needsFeatures = true;
-    this.#flushed = marked;
-    if (this.#flushing) this.#flushing = { ...this.#flushing, ...format };
-    this.#measureWal();
-    return "done";
   }
 
   // ------------------------------------------------------------------ checkpoint

@@ -229,12 +229,12 @@ export class SqliteStateRecovery implements StateRecovery {
     return null;
   }
 
-  /** The owner and `needsFeatures` may have changed since the database was begun. Throws `StateDamaged`. */
+  /** The owner may have changed since the database was begun. Its format stays, because its indexes do. Throws `StateDamaged`. */
   #renewMeta(): void {
     const { meta, owner } = this.#options;
+    const { format } = openSchema(this.#database);
     saveOwner(this.#database, owner);
-    saveMeta(prepareSaveMeta(this.#database), meta);
-    openSchema(this.#database);
+    saveMeta(prepareSaveMeta(this.#database), { ...meta, format });
   }
 
   #closeFiles(): void {

@@ -8,7 +8,7 @@
  * - Before a row that was not read yet changes for the first time, a trigger saves the old row in
  *   `scratch`.
  * - The view reads each table in the order of its *places*. The place of a row is its rowid, so the file is read from front
- *   to back. In a table without rowids, the place is the key.
+ *   to back.
  * - At a place that has changed, the view reads the saved row instead.
  *
  * So statements that change rows need no special code. The view can also be read in the middle of a transaction, because
@@ -194,35 +194,35 @@ function beginScans({ database, scratch, tables }: StateViewOptions): TableScan[
 interface PlaceRange {
   readonly scan: TableScan;
   /** Empty at the start of the table. */
-  readonly after: readonly SqliteValue[];
-  readonly through: readonly SqliteValue[];
+  readonly after: readonly number[];
+  readonly through: number;
 }
 
 /** Reads one table. */
 class TableScan {
   readonly table: string;
   readonly #database: SqliteDatabase;
-  readonly #placed: PlacedTable;
+  readonly #columns: readonly string[];
   readonly #statements: ReturnType<typeof prepareScan>;
   readonly #triggers: readonly string[];
   /** The last place that was read. Null before the first one. */
-  #last: SqliteValue[] | null = null;
+  #last: number | null = null;
   /** Average size of the rows of the last step. */
   #rowBytes = firstRowBytes;
 
   constructor(database: SqliteDatabase, table: StateTable, isLimited: boolean) {
     this.table = table.name;
     this.#database = database;
-    this.#placed = withPlaces(database, table);
-    this.#triggers = createCapture(database, this.#placed, isLimited);
-    this.#statements = prepareScan(database, this.#placed);
+    this.#columns = table.columns;
+    this.#triggers = createCapture(database, table, isLimited);
+    this.#statements = prepareScan(database, table);
   }
 
   /** Returns null after the last row. A range may have no rows. */
   nextRange(bytesMax: number): PlaceRange | null {
     const { first, next } = this.#statements;
     const { sizes } = this.#last === null ? first : next;
-    const from = this.#last ?? [];
+    const from = this.#last === null ? [] : [this.#last];
     // The sizes are read first, because a row may have a hundred bytes or a megabyte.
     const limit = Math.min(scanRowsMax, Math.ceil(bytesMax / this.#rowBytes));
     const found = sizes.all(...from, ...from, limit);
@@ -236,20 +236,20 @@ class TableScan {
     const end = found[count - 1];
     if (!end) return null;
     this.#rowBytes = Math.max(1, bytes / count);
-    this.#last = valuesOf(end, this.#placed.saved);
+    this.#last = end["kv_rowid"] as number;
     return { scan: this, after: from, through: this.#last };
   }
 
   rowsIn({ after, through }: PlaceRange): SqliteValue[][] {
     const { first, next } = this.#statements;
     const { rows } = after.length === 0 ? first : next;
-    const whole = rows.all(...after, ...through, ...after, ...through);
-    return whole.map((row) => valuesOf(row, this.#placed.columns));
+    const whole = rows.all(...after, through, ...after, through);
+    return whole.map((row) => valuesOf(row, this.#columns));
   }
 
   /** The triggers save no more rows up to this place. If this is rolled back, they only save more rows than necessary. */
-  forgetThrough(place: readonly SqliteValue[]): void {
-    this.#statements.moveOn.run(...place);
+  forgetThrough(place: number): void {
+    this.#statements.moveOn.run(place);
   }
 
   close(): void {
@@ -269,58 +269,43 @@ const valuesOf = (row: SqliteRow, columns: readonly string[]): SqliteValue[] =>
 const list = (columns: readonly string[], before = ""): string =>
   columns.map((column) => before + column).join(", ");
 
-interface PlacedTable extends StateTable {
-  /** The columns that are the place of a row. */
-  readonly place: readonly string[];
-  /** The names of the columns of `place` in `scratch`. */
-  readonly saved: readonly string[];
-}
-
-function withPlaces(database: SqliteDatabase, table: StateTable): PlacedTable {
-  const query = database.prepare("SELECT sql FROM main.sqlite_schema WHERE name = ?");
-  const hasRowids = !String(query.get(table.name)?.["sql"]).endsWith("WITHOUT ROWID");
-  query.release();
-  const place = hasRowids ? ["rowid"] : table.columns.slice(0, table.keyCount);
-  return { ...table, place, saved: place.map((column) => `kv_${column}`) };
-}
-
 /** SQL: the bytes in a column. The length of a text ends at its first NUL, so it is 0 for every hidden key. */
 const bytesIn = (column: string): string => `ifnull(length(CAST(${column} AS BLOB)), 0)`;
 
 /** SQL: the place of `row` has changed. The `+` removes the affinity of a column, which would keep SQLite from using the index. */
-const hasChanged = ({ name, place, saved }: PlacedTable, row: string): string =>
-  `EXISTS (SELECT 1 FROM scratch.${name}_before WHERE (${list(saved)}) = (${list(place, `+${row}.`)}))`;
+const hasChanged = ({ name }: StateTable, row: string): string =>
+  `EXISTS (SELECT 1 FROM scratch.${name}_before WHERE kv_rowid = +${row}.rowid)`;
 
 /** SQL: `row` is not after the last row that the table had at the moment of the view. */
-const isWithinEnd = ({ name, place, saved }: PlacedTable, row: string): string =>
-  `(${list(place, `${row}.`)}) <= (SELECT ${list(saved)} FROM scratch.${name}_end)`;
+const isWithinEnd = ({ name }: StateTable, row: string): string =>
+  `${row}.rowid <= (SELECT kv_rowid FROM scratch.${name}_end)`;
 
 /** Creates the tables for saved rows, and the triggers that fill them. Returns the names of the triggers. */
 function createCapture(
   database: SqliteDatabase,
-  table: PlacedTable,
+  table: StateTable,
   isLimited: boolean,
 ): readonly string[] {
-  const { name, columns, place, saved } = table;
+  const { name, columns } = table;
   // `kv_was_there` is 0 if the place had no row at the moment of the view. The saved rows have rowids of their own, so that
   // a search reads no values.
   database.exec(
-    `CREATE TABLE scratch.${name}_before (${list(saved)}, kv_was_there, ${list(columns)}, UNIQUE (${list(saved)}));
-     CREATE TABLE scratch.${name}_reached (kv_one INTEGER PRIMARY KEY, ${list(saved)});
-     CREATE TABLE scratch.${name}_end (${list(saved)});
+    `CREATE TABLE scratch.${name}_before (kv_rowid, kv_was_there, ${list(columns)}, UNIQUE (kv_rowid));
+     CREATE TABLE scratch.${name}_reached (kv_one INTEGER PRIMARY KEY, kv_rowid);
+     CREATE TABLE scratch.${name}_end (kv_rowid);
      INSERT INTO scratch.${name}_end
-       SELECT ${list(place)} FROM main.${name} ORDER BY ${place.join(" DESC, ")} DESC LIMIT 1`,
+       SELECT rowid FROM main.${name} ORDER BY rowid DESC LIMIT 1`,
   );
   const trigger = (event: string, row: "NEW" | "OLD", values: string): string => {
-    const at = list(place, `${row}.`);
-    const sizes = (row === "OLD" ? columns : place).map((each) => bytesIn(`${row}.${each}`));
+    const at = `${row}.rowid`;
+    const sizes = (row === "OLD" ? columns : ["rowid"]).map((each) => bytesIn(`${row}.${each}`));
     const count = `UPDATE kv_saved SET kv_bytes = kv_bytes + ${savedRowBytes} + ${sizes.join(" + ")};`;
     // Not "INSERT OR IGNORE": the conflict clause of the statement that runs the trigger would replace it.
     // Before SQLite 3.53, a trigger may not name the database of a table that it changes.
     database.exec(
       `CREATE TEMP TRIGGER ${name}_${event} AFTER ${event} ON main.${name}
        WHEN ${isWithinEnd(table, row)}
-        AND NOT EXISTS (SELECT 1 FROM scratch.${name}_reached WHERE (${list(saved)}) >= (${at}))
+        AND NOT EXISTS (SELECT 1 FROM scratch.${name}_reached WHERE kv_rowid >= ${at})
         AND NOT ${hasChanged(table, row)}
         ${isLimited ? `AND NOT EXISTS (${overflowQuery})` : ""}
        BEGIN
@@ -346,9 +331,8 @@ interface Scan {
   readonly rows: SqliteStatement;
 }
 
-function prepareScan(database: SqliteDatabase, table: PlacedTable) {
-  const { name, columns, place, saved } = table;
-  const marks = list(place.map(() => "?"));
+function prepareScan(database: SqliteDatabase, table: StateTable) {
+  const { name, columns } = table;
   // The length of a blob is in the header of its row. To reach a column after a large blob, SQLite would read the blob.
   const size = columns
     .map((column, at) =>
@@ -357,27 +341,27 @@ function prepareScan(database: SqliteDatabase, table: PlacedTable) {
         : `iif(typeof(${column}) = 'blob', length(${column}), 8)`,
     )
     .join(" + ");
-  const scan = (after: (at: readonly string[]) => string): Scan => {
-    const before = `FROM scratch.${name}_before WHERE ${after(saved)}`;
-    const main = `FROM main.${name} AS m WHERE ${after(place)}`;
+  const scan = (after: (column: string) => string): Scan => {
+    const before = `FROM scratch.${name}_before WHERE ${after("kv_rowid")}`;
+    const main = `FROM main.${name} AS m WHERE ${after("rowid")}`;
     return {
       sizes: database.prepare(
-        `SELECT ${list(saved)}, ${size} AS size ${before}
+        `SELECT kv_rowid, ${size} AS size ${before}
          UNION ALL
-         SELECT ${list(place)}, iif(${hasChanged(table, "m")}, 0, ${size}) ${main} AND ${isWithinEnd(table, "m")}
-         ORDER BY ${list(saved)} LIMIT +?`,
+         SELECT rowid, iif(${hasChanged(table, "m")}, 0, ${size}) ${main} AND ${isWithinEnd(table, "m")}
+         ORDER BY kv_rowid LIMIT +?`,
       ),
       rows: database.prepare(
-        `SELECT ${list(saved)}, ${list(columns)} ${before} AND (${list(saved)}) <= (${marks}) AND kv_was_there
+        `SELECT kv_rowid, ${list(columns)} ${before} AND kv_rowid <= ? AND kv_was_there
          UNION ALL
-         SELECT ${list(place)}, ${list(columns)} ${main} AND (${list(place)}) <= (${marks}) AND NOT ${hasChanged(table, "m")}
-         ORDER BY ${list(saved)}`,
+         SELECT rowid, ${list(columns)} ${main} AND rowid <= ? AND NOT ${hasChanged(table, "m")}
+         ORDER BY kv_rowid`,
       ),
     };
   };
   return {
     first: scan(() => "1"),
-    next: scan((at) => `(${list(at)}) > (${marks})`),
-    moveOn: database.prepare(`REPLACE INTO scratch.${name}_reached VALUES (1, ${marks})`),
+    next: scan((column) => `${column} > ?`),
+    moveOn: database.prepare(`REPLACE INTO scratch.${name}_reached VALUES (1, ?)`),
   };
 }

@@ -38,7 +38,7 @@ export class BackgroundCheck {
   #lastKey = "";
   #seen = new StateHash(0, 0);
 
-  constructor({ statements: { twins, hasRowids }, check }: BackgroundCheckOptions) {
+  constructor({ statements: { twins }, check }: BackgroundCheckOptions) {
     this.#check = check;
     const columns = `row.key, row.value, row.${headColumns.replaceAll(", ", ", row.")}`;
     const next = (select: string, from: string, name: string): string =>
@@ -48,10 +48,7 @@ export class BackgroundCheck {
     const join = "CROSS JOIN kv AS row ON row.rowid = place.rowid";
     this.#next = twins.prepare(
       keyIndex,
-      (indexed) =>
-        hasRowids
-          ? next(`, ${columns}`, `kv AS place ${indexed} ${join}`, "place")
-          : next(`, ${columns}`, `kv AS row ${indexed}`, "row"),
+      (indexed) => next(`, ${columns}`, `kv AS place ${indexed} ${join}`, "place"),
       (indexed) => next("", `kv ${indexed}`, "kv"),
     );
   }

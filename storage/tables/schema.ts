@@ -27,16 +27,10 @@ import {
 import { StateHash } from "./state-hash.ts";
 import { StateDamaged } from "./state-damaged.ts";
 
-/** Increase this number if the meaning of the tables changes. */
-const formatVersion = 5;
-/**
- * The tables are equal, but the cluster uses features (`server/replica/members/features.ts`). Versions without
- * features reject this number, so they never apply entries that they do not understand.
- */
-const featuredFormat = 6;
-/** The cluster uses features, and the indexes have twins. */
-const twinnedFormat = 7;
-const knownFormats = [formatVersion, featuredFormat, twinnedFormat];
+/** Increase this number if the meaning of the tables changes. `storage/migrate.ts` raises the earlier formats. */
+export const currentFormat: number = 7;
+const oldestFormat = 5;
+const knownFormats = [oldestFormat, 6, currentFormat];
 
 /** "kvst" in ASCII. It distinguishes the file from other SQLite databases. */
 const applicationId = 0x6b767374;
@@ -111,7 +105,7 @@ const twinIndexes = [
   requestIndex.replace("request_key", twinNames.request_key),
 ];
 
-/** SQL that creates the indexes that `twinnedFormat` adds. */
+/** SQL that creates the indexes that the formats before 7 lack. */
 export const twinsSql: string = [largeIndex, ...twinIndexes].join("; ");
 
 const metaTable = `CREATE TABLE meta (
@@ -177,26 +171,11 @@ export const stateTablesSql: string = [
   requestIndex,
 ].join("; ");
 
-/** The table `kv` and its indexes. */
-type UserSchema = readonly [table: string, expires: string, lease: string];
-
-const userSchema: UserSchema = [kvTable, expiresIndex, leaseIndex];
-
-/**
- * The schema of databases that earlier versions created. They stay as they are. The indexes of a table
- * without rowids contain the key anyway.
- */
-const userSchemaBefore: UserSchema = [
-  `${kvTable.replace("TEXT NOT NULL PRIMARY", "TEXT PRIMARY")} WITHOUT ROWID`,
-  expiresIndex.replace(", key)", ")"),
-  leaseIndex.replace(", key)", ")"),
-];
-
 /** The whole schema, ordered by name. */
-function schemaOf([table, expires, lease]: UserSchema, isTwinned: boolean): string {
+function schemaOf(isTwinned: boolean): string {
   const [large, twins] = isTwinned ? [[largeIndex], twinIndexes] : [[], []];
   const others = [metaTable, requestTableSql, requestIndex];
-  return [table, expires, ...large, lease, ...others, ...twins].join(";");
+  return [kvTable, expiresIndex, ...large, leaseIndex, ...others, ...twins].join(";");
 }
 
 /** The content of `meta` at one moment. Its hashes are never changed. */
@@ -212,10 +191,8 @@ export interface StateMeta {
   readonly requestsHash: StateHash;
   /** The result of `encodeConfiguration`. Null before the first configuration. */
   readonly configuration: Uint8Array | null;
-  /** Versions without features must reject the file. Once true, it stays true. */
-  readonly needsFeatures: boolean;
-  /** The indexes have twins. Then `needsFeatures` is true too. */
-  readonly isTwinned: boolean;
+  /** One of `knownFormats`. */
+  readonly format: number;
 }
 
 const emptyMeta: StateMeta = {
@@ -226,14 +203,8 @@ const emptyMeta: StateMeta = {
   rowsHash: new StateHash(0, 0),
   requestsHash: new StateHash(0, 0),
   configuration: null,
-  needsFeatures: false,
-  isTwinned: false,
+  format: currentFormat,
 };
-
-function formatOf({ needsFeatures, isTwinned }: StateMeta): number {
-  if (isTwinned) return twinnedFormat;
-  return needsFeatures ? featuredFormat : formatVersion;
-}
 
 /** Converts damage that SQLite has found to `StateDamaged`. Returns other errors unchanged. */
 export function asDamage(path: string, error: unknown): unknown {
@@ -252,8 +223,7 @@ export function openSchema(database: SqliteDatabase, owner = 0): StateMeta {
   } else {
     const found = tables.map((table) => table["sql"]).join(";");
     if (id === applicationId) rejectOtherFormat(database);
-    const known = [userSchema, userSchemaBefore].map((user) => schemaOf(user, hasTwins(database)));
-    if (id !== applicationId || !known.includes(found)) {
+    if (id !== applicationId || found !== schemaOf(hasTwins(database))) {
       throw new StateDamaged(database.path, "it is not a state database of kv");
     }
   }
@@ -284,7 +254,7 @@ function rejectOtherFormat(database: SqliteDatabase): void {
     (differInOneBit(known, format) && metaChecksum(metaOf(row, known)) === row["checksum"]);
   if (knownFormats.some(isKnown)) return;
   const detail =
-    format > formatVersion
+    format > oldestFormat
       ? `its format ${format} needs a newer version of this program`
       : `its format ${format} is of an older version, which this version cannot read; ` +
         "use the older version, or start with an empty directory";
@@ -293,14 +263,8 @@ function rejectOtherFormat(database: SqliteDatabase): void {
 
 const differInOneBit = (a: number, b: number): boolean => Number.isInteger(Math.log2(a ^ b));
 
-const hasIndex = (database: SqliteDatabase, name: string): boolean =>
-  database.prepare("SELECT 1 FROM sqlite_schema WHERE name = ?").get(name) !== null;
-
-/** True if the table has rowids and an index for its keys. False if an earlier version created the table. */
-export const isIndexed = (database: SqliteDatabase): boolean => hasIndex(database, keyIndex);
-
 export const hasTwins = (database: SqliteDatabase): boolean =>
-  hasIndex(database, twinNames[keyIndex]);
+  database.prepare("SELECT 1 FROM sqlite_schema WHERE name = ?").get(twinNames[keyIndex]) !== null;
 
 /**
  * Allows the file to become smaller. This is possible only before the first write to a new file. It is not
@@ -322,13 +286,12 @@ export const saveOwner = (database: SqliteDatabase, owner: number): void =>
   // SQLite stores a signed number of 32 bits.
   database.exec(`PRAGMA user_version = ${owner | 0}`);
 
-/** Creates everything in one transaction. After a crash, the file is either empty or complete. */
+/** Creates everything in one transaction. `meta` has the current format. After a crash, the file is either empty or complete. */
 export function createSchema(database: SqliteDatabase, meta: StateMeta, owner: number): void {
   database.exec("BEGIN IMMEDIATE");
   saveOwner(database, owner);
   database.exec(`PRAGMA application_id = ${applicationId}`);
-  database.exec(`${stateTablesSql}; ${metaTable}`);
-  if (meta.isTwinned) database.exec(twinsSql);
+  database.exec(`${stateTablesSql}; ${metaTable}; ${twinsSql}`);
   database.exec(`INSERT INTO meta VALUES (1, 0, 0, 0, 0, 0, 0, 0, 0, 0, NULL, 0)`);
   saveMeta(prepareSaveMeta(database), meta);
   database.exec("COMMIT");
@@ -345,7 +308,7 @@ export const prepareSaveMeta = (database: SqliteDatabase): SqliteStatement =>
 /** `statement` is the result of `prepareSaveMeta`. */
 export function saveMeta(statement: SqliteStatement, meta: StateMeta): void {
   statement.run(
-    formatOf(meta),
+    meta.format,
     meta.appliedIndex,
     meta.appliedTerm,
     meta.appliedTimeMs,
@@ -364,7 +327,7 @@ function metaChecksum(meta: StateMeta): number {
   const { entryChain, rowsHash, requestsHash } = meta;
   const hashes = `${entryChain} ${rowsHash.high} ${rowsHash.low} ${requestsHash.high} ${requestsHash.low}`;
   const head = `${appliedIndex} ${appliedTerm} ${appliedTimeMs} ${hashes}`;
-  const checksum = crc32(`${formatOf(meta)} ${head} ${configuration === null ? "-" : "+"}`);
+  const checksum = crc32(`${meta.format} ${head} ${configuration === null ? "-" : "+"}`);
   return isBytes(configuration) ? crc32(configuration, checksum) : checksum;
 }
 
@@ -378,15 +341,14 @@ function metaOf(row: SqliteRow, format: unknown): StateMeta {
     rowsHash: new StateHash(row["hash_high"] as number, row["hash_low"] as number),
     requestsHash: new StateHash(row["book_high"] as number, row["book_low"] as number),
     configuration: row["configuration"],
-    needsFeatures: format === featuredFormat || format === twinnedFormat,
-    isTwinned: format === twinnedFormat,
+    format,
   } as StateMeta;
 }
 
 function readMeta(path: string, row: SqliteRow): StateMeta {
   const { format, checksum } = row;
   const meta = metaOf(row, format);
-  if (format !== formatOf(meta) || checksum !== metaChecksum(meta)) {
+  if (!knownFormats.includes(meta.format) || checksum !== metaChecksum(meta)) {
     throw new StateDamaged(path, "its table meta does not match its checksum");
   }
   return meta;

@@ -3,7 +3,6 @@
 import type { SqliteDatabase } from "../sqlite/port.ts";
 import {
   headColumns,
-  isIndexed,
   isLargeSql,
   keyIndex,
   makeShrinkable,
@@ -56,13 +55,12 @@ export function prepareStatements(database: SqliteDatabase) {
   // All columns, even `create_revision`: if a row was deleted and created again between two flushes, its
   // new creation revision must be written.
   const update = `UPDATE kv SET value = ?, ${headColumns.replaceAll(",", " = ?,")} = ?`;
-  const hasRowids = isIndexed(database);
   const twins = new TwinIndexes(database);
   // Rows are always read through the same index. If damage has led a write to a wrong row, the twin still
   // points to the old one.
   const rows = `kv INDEXED BY ${keyIndex}`;
   const smallValue = `iif(${isLargeSql}, NULL, value) AS value`;
-  const version = `${headColumns}, ${hasRowids ? "rowid" : "0"} AS rowid`;
+  const version = `${headColumns}, rowid AS rowid`;
   const range = (columns: string, clauses: string) =>
     twins.prepare(
       keyIndex,
@@ -76,7 +74,6 @@ export function prepareStatements(database: SqliteDatabase) {
     backward: range(columns, "WHERE key >= ? AND key < ? ORDER BY key DESC LIMIT +?"),
   });
   return {
-    hasRowids,
     twins,
     begin: database.prepare("BEGIN IMMEDIATE"),
     commit: database.prepare("COMMIT"),
@@ -95,13 +92,11 @@ export function prepareStatements(database: SqliteDatabase) {
     ),
     update: database.prepare(`${update} WHERE key = ?`),
     // Faster, because SQLite does not search the index.
-    updateByRowid: hasRowids ? database.prepare(`${update} WHERE rowid = ? AND key = ?`) : null,
+    updateByRowid: database.prepare(`${update} WHERE rowid = ? AND key = ?`),
     // For a row that neither had nor gets a deadline or a lease. SQLite then opens none of their four indexes.
-    updatePlain: hasRowids
-      ? database.prepare(
-          "UPDATE kv SET value = ?, content_type = ?, create_revision = ?, revision = ?, checksum = ? WHERE rowid = ? AND key = ?",
-        )
-      : null,
+    updatePlain: database.prepare(
+      "UPDATE kv SET value = ?, content_type = ?, create_revision = ?, revision = ?, checksum = ? WHERE rowid = ? AND key = ?",
+    ),
     delete: database.prepare("DELETE FROM kv WHERE key = ?"),
     scanRows: scan(
       `key, iif(length(value) > ${scannedValueBytesMax}, NULL, value) AS value, ${headColumns}`,

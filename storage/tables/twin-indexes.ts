@@ -14,8 +14,7 @@
  * Damage in one index can therefore hide nothing. An update that keeps the indexed columns changes neither
  * index.
  *
- * Earlier versions reject a database with twins. So a database gets them only after the feature
- * `twin-indexes` has come into force (`storage/state/twin-migration.ts`). Until then, a query runs once.
+ * A database of an earlier format has no twins until `storage/migrate.ts` has raised it. Until then, a query runs once.
  */
 
 import type { SqliteDatabase, SqliteRow, SqliteStatement, SqliteValue } from "../sqlite/port.ts";
@@ -30,8 +29,8 @@ export type ProvenQuery = Pick<SqliteStatement, "get" | "all">;
 
 export class TwinIndexes {
   readonly #database: SqliteDatabase;
-  /** The database has the twins. Once true, it stays true. */
-  exist: boolean;
+  /** The database has the twins. */
+  readonly exist: boolean;
 
   constructor(database: SqliteDatabase) {
     this.#database = database;

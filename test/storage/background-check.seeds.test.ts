@@ -149,37 +149,6 @@ test("a bit that flipped in the row's own copy of its key is noticed, though row
   });
 });
 
-/** The table as it was made by earlier versions. */
-const before = `ALTER TABLE kv RENAME TO newer;
-CREATE TABLE kv (
-  key TEXT PRIMARY KEY,
-  value BLOB NOT NULL,
-  content_type TEXT,
-  create_revision INTEGER NOT NULL,
-  revision INTEGER NOT NULL,
-  checksum INTEGER NOT NULL,
-  expires_ms INTEGER,
-  lease INTEGER
-) WITHOUT ROWID;
-INSERT INTO kv SELECT * FROM newer;
-DROP TABLE newer;
-CREATE INDEX kv_expires ON kv (expires_ms) WHERE expires_ms IS NOT NULL;
-CREATE INDEX kv_lease ON kv (lease) WHERE lease IS NOT NULL`;
-
-test("a state that an earlier version has made goes on as it is, and is verified", () => {
-  withScene((scene) => {
-    fill(scene, 50);
-    assert.ok(scene.tampered(before).ok);
-    scene.put("key-0007", "another value");
-    scene.delete("key-0008");
-    scene.store.flush();
-    verifyAll(scene.store);
-    assert.is(scene.get("key-0007")?.revision, 51);
-    assert.ok(scene.tampered("DELETE FROM kv WHERE key = 'key-0021'").ok);
-    assert.throws(() => verifyAll(scene.store), isDamage);
-  });
-});
-
 function mustOpen(path: string): KeyValueStore {
   const result = KeyValueStore.open({ driver, path });
   assert.ok(result.ok);

@@ -207,8 +207,6 @@ test("a snapshot is read while the database is being synced", () => {
     assert.is(view.read(1 << 20)?.rows.length, 1);
     view.close();
     assert.is(waited.length, 0);
-    assert.is(scene.store.needFeatures(), "done");
-    assert.is(waited.length, 1);
     scene.store.close();
   });
 });

@@ -55,7 +55,7 @@ function closed({ store, path }: Scene): ClosedState {
 }
 
 for (const make of [restoreGroup, seedGroup]) {
-  for (const features of [[], ["twin-indexes"]]) {
+  for (const features of [[], ["tokens"]]) {
     test(`${make.name} makes equal groups from rows, a copied and a moved database (${features.join()})`, () =>
       withScene((scene) => {
         scene.bringIntoForce(features);
@@ -103,7 +103,7 @@ function copyChanged(scene: Scene, other: Scene, sql: string): void {
 
 test("a copy of a backup has all rows, and its damage is found also after later entries", () =>
   withScene((scene, other) => {
-    scene.bringIntoForce(["twin-indexes"]);
+    scene.bringIntoForce([]);
     for (let at = 0; at < 600; at++) scene.put(`kü😀${at}`, `value of ${at}.`);
     const countAfter = (sql: string) => {
       copyChanged(scene, other, sql);
@@ -125,7 +125,7 @@ test("a copy of a backup has all rows, and its damage is found also after later 
 test("without the write-ahead log, flushes survive a full disk, and a later start finds them", () =>
   withScene((scene) => {
     scene.store.skipWal();
-    scene.bringIntoForce(["twin-indexes"]);
+    scene.bringIntoForce([]);
     for (let at = 0; at < 3; at++) scene.put(`k${at}`, megabyte);
     failing.sql = "UPDATE meta";
     assert.is(scene.store.flush(), "full");
@@ -145,7 +145,7 @@ test("a trial reads its own flushes, and leaves the file as it was", () =>
     scene.store.beginTrial();
     scene.delete("kept");
     for (let at = 0; at < 20; at++) scene.put(`k${at}`, megabyte);
-    scene.bringIntoForce(["twin-indexes"]);
+    scene.bringIntoForce([]);
     assert.ok(scene.store.unflushedBytes < 9e6, "its memory is bounded");
     assert.is(scene.keys({ keysOnly: true }).length, 20);
     scene.reopen();

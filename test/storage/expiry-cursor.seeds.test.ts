@@ -12,15 +12,10 @@ import { Random } from "../raft/random.ts";
 import { drawnKey } from "./drawn-keys.ts";
 import { driver, withScene } from "./store-scene.ts";
 
-/** The table as the first released version created it. */
-const tableWithoutRowids = stateTablesSql
-  .replace(/lease INTEGER\s*\)/, "$& WITHOUT ROWID")
-  .replaceAll(", key) WHERE", ") WHERE");
-
-function withIndex(sql: string, rows: readonly Deadline[], run: (index: ExpiryIndex) => void) {
+function withIndex(rows: readonly Deadline[], run: (index: ExpiryIndex) => void) {
   withScene(({ path }) => {
     const database = driver.open(`${path}-index`);
-    database.exec(`PRAGMA synchronous = OFF; BEGIN; ${sql}`);
+    database.exec(`PRAGMA synchronous = OFF; BEGIN; ${stateTablesSql}`);
     const insert = database.prepare("REPLACE INTO kv VALUES (?, x'', NULL, 1, 1, 0, ?, NULL)");
     for (const { key, timeMs } of rows) insert.run(key, timeMs);
     try {
@@ -52,31 +47,26 @@ function read(cursor: ExpiryCursor, countMax = Infinity): Deadline[] {
   return rows;
 }
 
-for (const [name, sql] of [
-  ["with rowids", stateTablesSql],
-  ["without rowids", tableWithoutRowids],
-] as const) {
-  test(`pages of any size have the order of the deadlines in memory, in a table ${name}`, () => {
-    for (const seed of sharedNumbers(6, 1)) {
-      const random = new Random(seed);
-      const rows = Array.from({ length: 400 }, () => {
-        return { key: drawnKey(random, 5), timeMs: random.below(3) };
-      });
-      withIndex(sql, rows, (index) => {
-        for (const pageRows of [1, 2, 7, 128]) {
-          const found = read(new ExpiryCursor(index, pageRows));
-          assert.equal(found, inMemory(rows), `seed ${seed}, pages of ${pageRows}`);
-        }
-      });
-    }
-  });
-}
+test("pages of any size have the order of the deadlines in memory", () => {
+  for (const seed of sharedNumbers(6, 1)) {
+    const random = new Random(seed);
+    const rows = Array.from({ length: 400 }, () => {
+      return { key: drawnKey(random, 5), timeMs: random.below(3) };
+    });
+    withIndex(rows, (index) => {
+      for (const pageRows of [1, 2, 7, 128]) {
+        const found = read(new ExpiryCursor(index, pageRows));
+        assert.equal(found, inMemory(rows), `seed ${seed}, pages of ${pageRows}`);
+      }
+    });
+  }
+});
 
 test("the first rows of one millisecond are found without reading the others", () => {
   const rows = ["\uff0a", "\u{1f600}"].flatMap((first) =>
     Array.from({ length: 5_000 }, (_, at) => ({ key: `${first}${at}`, timeMs: 7 })),
   );
-  withIndex(stateTablesSql, rows, (index) => {
+  withIndex(rows, (index) => {
     let readRows = 0;
     const page: ExpiryIndex["page"] = (from, limit) => {
       readRows += limit;

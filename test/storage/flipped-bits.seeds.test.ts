@@ -34,7 +34,7 @@ test("no page that has lost its last cells gives a wrong answer", () => {
 
 test("without the twins, such a page gives a wrong answer, and the check notices it", () => {
   withScene((scene) => {
-    const bits = new FlippedBits(scene, keyCount);
+    const bits = new FlippedBits(scene, keyCount, 6);
     assert.throws(() => bits.cellCountBits().map((bit) => bits.check(bit)), /wrong answer/);
   });
 });

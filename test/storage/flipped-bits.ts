@@ -14,7 +14,15 @@ import { knownFeatures } from "../../server/state/keys/known-features.ts";
 import { KeyValueStore, StateDamaged } from "../../storage/state/key-value-store.ts";
 import { pageBytes } from "../../storage/tables/schema.ts";
 import type { Random } from "../raft/random.ts";
-import { driver, framed, members, utf8Bytes, wholeQuery, type Scene } from "./store-scene.ts";
+import {
+  driver,
+  framed,
+  members,
+  openedStore,
+  utf8Bytes,
+  wholeQuery,
+  type Scene,
+} from "./store-scene.ts";
 
 /** Applies a configuration in which all features are in force. */
 export function useAllFeatures(scene: Scene): void {
@@ -121,11 +129,13 @@ export class FlippedBits {
   readonly #scripts: { name: string; steps: Step[]; expected: unknown[] }[];
 
   /** Fills the store of `scene` with `count` keys. */
-  constructor(scene: Scene, count: number) {
+  constructor(scene: Scene, count: number, format?: 5 | 6) {
     fill(scene, count);
-    scene.reopen();
+    if (format === undefined) scene.store.close();
+    else scene.closeWithFormat(format);
     this.#path = `${scene.path}-flipped`;
     this.#intact = readFileSync(scene.path);
+    scene.store = openedStore(scene.path);
     this.#scripts = Object.entries(scriptsFor(count)).map(([name, steps]) => ({
       name,
       steps,
@@ -171,7 +181,7 @@ export class FlippedBits {
   #run(bytes: Buffer, steps: Step[], continues: boolean): unknown[] {
     rmSync(`${this.#path}-wal`, { force: true });
     writeFileSync(this.#path, bytes);
-    const opened = KeyValueStore.open({ driver, path: this.#path });
+    const opened = KeyValueStore.open({ keepsFormat: true, driver, path: this.#path });
     if (!opened.ok) {
       if (opened.damage.isRepairable === false) throw new Error(opened.damage.detail);
       return [new StateDamaged(this.#path, opened.damage.detail)];

@@ -33,7 +33,7 @@ scopedTest("a flush that commits only the state is complete, and fails the view"
   const opened = KeyValueStore.open({ driver: failingAfterCommit(() => isFull), path: scene.path });
   assert.ok(opened.ok);
   scene.store = opened.store;
-  scene.bringIntoForce(["twin-indexes"]);
+  scene.bringIntoForce([]);
   scene.put("a", "old");
   const view = roomy(scene.store.prepareSnapshot());
   scene.put("a", "new");

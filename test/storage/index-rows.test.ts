@@ -46,7 +46,7 @@ test("the keys that a build writes count as unflushed bytes, so its memory is bo
 
 test("the longest entries survive a flush, a change, a restart and a snapshot", () => {
   withScene((scene) => {
-    scene.bringIntoForce(["twin-indexes"]);
+    scene.bringIntoForce([]);
     putLongKeys(scene, "😀".repeat(300));
     build(scene);
     scene.store.flush();

@@ -14,7 +14,6 @@ import { driver, Scene, withScene } from "./store-scene.ts";
 function queriesOf(stored: readonly string[], run: (scene: Scene) => void): number {
   const directory = mkdtempSync(join(tmpdir(), "kv-gaps-"));
   const scene = new Scene(join(directory, "state.sqlite"));
-  scene.bringIntoForce(["twin-indexes"]);
   for (const key of stored) scene.put(key, "v");
   scene.store.flush();
   scene.store.close();
@@ -84,7 +83,6 @@ test("the states of queues are listed as in a map, whenever the rows are flushed
     const random = new Random(2);
     const prefixes = ["a/due/", "a/due/1/due/", "b/due/"];
     const rows = new Map<string, string>();
-    scene.bringIntoForce(["twin-indexes"]);
     for (let round = 0; round < 1_500; round++) {
       const key = random.pick([...prefixes, "a/job/"]) + random.below(150);
       const value = `${round}`.padEnd(random.below(30) === 0 ? 300 : 0);
@@ -120,7 +118,6 @@ test("keys that come and go are found as in a map, whenever the rows are flushed
     const random = new Random(1);
     const drawKey = (): string => `${random.pick(starts)}${random.below(40)}`;
     const keys = new Set<string>();
-    scene.bringIntoForce(["twin-indexes"]);
     for (let round = 0; round < 200; round++) {
       const changed = random.below(2) === 0 || keys.size === 0 ? drawKey() : random.pick([...keys]);
       if (keys.delete(changed)) scene.delete(changed);

@@ -13,7 +13,7 @@ const putsAtOnce = 8;
 /** `scale` divides the number of keys. */
 export function fillExpiring(scene: Scene, scale: number): void {
   const value = new Uint8Array(100);
-  scene.bringIntoForce(["twin-indexes", "unlimited-expiry"]);
+  scene.bringIntoForce(["unlimited-expiry"]);
   scene.store.resize(32);
   for (let step = 1; step <= steps; step++) {
     for (let first = 0; first < massKeys / steps / scale; first += putsAtOnce) {

@@ -53,7 +53,7 @@ let state: WalkedState;
 test.before(() =>
   withScene((scene) => {
     const run = (command: FieldIndexCommand) => scene.store.apply(indexEntry(scene, command));
-    scene.bringIntoForce(["twin-indexes", "indexes"]);
+    scene.bringIntoForce(["indexes"]);
     for (const field of ["score", "old"]) {
       run({ op: "create", ...definition(field) });
       run({ op: "build" });

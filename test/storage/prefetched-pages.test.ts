@@ -15,7 +15,6 @@ import { needsOfCommand, needsOfEntry, needsOfQuery } from "../../server/state/n
 import { firstTokenOf, putJobInTurn } from "../../server/store/new-jobs.ts";
 import type { WalkedState } from "../../storage/prefetch/need-walk.ts";
 import type { RowTable } from "../../storage/rows/row-table.ts";
-import { pageBytes } from "../../storage/tables/schema.ts";
 import {
   fillScattered,
   longKey,
@@ -25,7 +24,7 @@ import {
   walkThrough,
   withPagesOnly,
 } from "./scattered-state.ts";
-import { driver, openedStore, wholeQuery, withScene, type Scene } from "./store-scene.ts";
+import { openedStore, wholeQuery, withScene, type Scene } from "./store-scene.ts";
 
 let file: Buffer;
 let state: WalkedState;
@@ -130,19 +129,6 @@ test("a repeated request reads only fetched pages", () =>
     assert.ok(result.op === "delete" && result.revision < scene.store.applied.appliedIndex);
   }));
 
-test("a row is found in a table without rowids", () =>
-  withScene((scene) => {
-    const path = `${scene.path}-old`;
-    const database = driver.open(path);
-    database.exec(`CREATE TABLE kv (key TEXT PRIMARY KEY, value BLOB) WITHOUT ROWID;
-      WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 500)
-      INSERT INTO kv SELECT 'k' || i, CAST(hex(zeroblob(600)) || 'end ' || i AS BLOB) FROM n`);
-    database.close();
-    const old = readFileSync(path);
-    const { pages } = walkThrough(old, walkedState(path), needsOfQuery(get("k321")));
-    assert.ok(pages.size < 8 && pages.has(1 + Math.floor(old.indexOf("end 321") / pageBytes)));
-  }));
-
 test("a read of a page that was not fetched fails", () =>
   withOnly([], 0, (scene) => assert.throws(() => scene.get(scatteredKey(1_234)))));
 
@@ -163,7 +149,7 @@ for (const [terms, optionsOf, pagesMax = 150] of [
     });
     let needs: Need[] = [];
     storeFile((scene) => {
-      scene.bringIntoForce(["twin-indexes", "job-steps", "job-options", "job-turns", "job-groups"]);
+      scene.bringIntoForce(["job-steps", "job-options", "job-turns", "job-groups"]);
       const plain = {
         value: new Uint8Array(500),
         contentType: null,

@@ -22,7 +22,7 @@ function request(scene: Scene, requestKey: string): void {
 }
 
 function fill(scene: Scene, write: (at: number) => void): void {
-  const features = ["lasting-requests", "result-codes", "twin-indexes"];
+  const features = ["lasting-requests", "result-codes"];
   const data = encodeConfiguration(configuration(members.members, { features }));
   scene.store.apply(scene.entry("configuration", data));
   scene.reopen();

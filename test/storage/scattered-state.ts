@@ -19,7 +19,7 @@ export const scatteredLease = 2;
 
 /** Of ten rows, the first has the lease and the second expires at 1,000 ms plus its number. Some rows overflow their pages. */
 export function fillScattered(scene: Scene, count: number): void {
-  scene.bringIntoForce(["twin-indexes", "unlimited-expiry"]);
+  scene.bringIntoForce(["unlimited-expiry"]);
   scene.do(transactionOf([], { op: "leaseGrant", ttlMs: 1e9 }));
   for (let step = 0; step < count; step++) {
     const nth = (step * 7_919) % count;

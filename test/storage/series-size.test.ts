@@ -57,7 +57,8 @@ for (const [features, names] of [
   [withBlocks, [name, `${name}/2`]],
 ] as const) {
   test(`a series whose levels are full takes less than 1.5 MB, or 20 MB if they are lengthened: ${features.join(", ")}`, () => {
-    const size = bytesAfter(names.flatMap(valuesOf), [...features]) / names.length;
+    const addedBytes = bytesAfter(names.flatMap(valuesOf), [...features]) - bytesAfter([], []);
+    const size = addedBytes / names.length;
     assert.ok(size > bytesMax / 2 && size < bytesMax, `${size} bytes`);
     const longest = levels.reduce((sum, { stepMs, keptMsMax }) => sum + keptMsMax / stepMs, 0);
     const longestBytes = (size / valuesOf(name).length) * longest;
@@ -73,7 +74,7 @@ test("a series of two values takes less than 150 bytes", () => {
       timeMs: nowMs - agoMs,
     })),
   );
-  const size = bytesAfter(values, [...withBlocks, "twin-indexes"]);
+  const size = bytesAfter(values, withBlocks);
   assert.ok(size < 150 * series, `${size} bytes`);
 });
 

@@ -24,6 +24,7 @@ import type {
 } from "../../server/state/commands/command.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { prefixRange } from "../../server/state/commands/key-range.ts";
+import { openSchema, prepareSaveMeta, saveMeta, twinNames } from "../../storage/tables/schema.ts";
 import { KeyValueStore, type OpenResult } from "../../storage/state/key-value-store.ts";
 import { systemSyncs, type FileSyncs } from "../../storage/state/checkpoint.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
@@ -155,6 +156,17 @@ export class Scene {
       if (existsSync(this.path + end)) copyFileSync(this.path + end, path + end);
     }
     return KeyValueStore.open({ driver, path });
+  }
+
+  /** Closes the store, and gives its file a format that has no twins of the indexes. */
+  closeWithFormat(format: 5 | 6): void {
+    this.store.close();
+    const database = driver.open(this.path);
+    const meta = openSchema(database);
+    for (const name of ["kv_large", ...Object.values(twinNames)])
+      database.exec(`DROP INDEX ${name}`);
+    saveMeta(prepareSaveMeta(database), { ...meta, format });
+    database.close();
   }
 
   /** Changes the closed file behind the store's back, then opens it. */

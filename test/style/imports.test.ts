@@ -191,6 +191,7 @@ const storageRooms: Readonly<Record<string, readonly string[]>> = {
     "storage/tables/",
     "storage/rows/",
     "storage/prefetch/",
+    "storage/migrate.ts",
   ],
   "storage/history/": ["storage/disk/", "storage/tables/text-hash.ts"],
   "storage/snapshots/": [

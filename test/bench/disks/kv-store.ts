@@ -17,7 +17,7 @@ import {
   prepareSaveMeta,
   saveMeta,
   saveOwner,
-  twinsSql,
+  currentFormat,
   userTable,
 } from "../../../storage/tables/schema.ts";
 import { rowChecksum, StateHash } from "../../../storage/tables/state-hash.ts";
@@ -37,7 +37,7 @@ function writeDatabase(path: string, keyCount: number, nextValue: () => Uint8Arr
   const database = driver.open(path);
   makeShrinkable(database);
   const meta = openSchema(database);
-  database.exec(`PRAGMA synchronous = OFF; PRAGMA cache_size = -600000; ${twinsSql}; BEGIN`);
+  database.exec(`PRAGMA synchronous = OFF; PRAGMA cache_size = -600000; BEGIN`);
   const insert = database.prepare(insertSql(userTable));
   const rowsHash = new StateHash(0, 0);
   for (const number of shuffled(0, keyCount)) {
@@ -46,7 +46,7 @@ function writeDatabase(path: string, keyCount: number, nextValue: () => Uint8Arr
     insert.run(key, value, null, 1, 1, checksum, null, null);
     rowsHash.add(checksum, 1, 1);
   }
-  saveMeta(prepareSaveMeta(database), { ...meta, rowsHash, needsFeatures: true, isTwinned: true });
+  saveMeta(prepareSaveMeta(database), { ...meta, rowsHash });
   database.exec("COMMIT");
   database.close();
 }
@@ -55,7 +55,8 @@ function writeDatabase(path: string, keyCount: number, nextValue: () => Uint8Arr
 function replaceDatabase(emptyPath: string, fullPath: string): void {
   const [empty, full] = [driver.open(emptyPath), driver.open(fullPath)];
   const meta = openSchema(empty);
-  if (!meta.isTwinned) throw new Error("this build is too old for the image; use 1.0.0 or later");
+  if (meta.format !== currentFormat)
+    throw new Error("this build is too old for the image; use 1.0.0 or later");
   saveMeta(prepareSaveMeta(full), { ...meta, rowsHash: openSchema(full).rowsHash });
   saveOwner(full, ownerIn(empty));
   empty.close();

@@ -72,7 +72,7 @@ scopedTest("a backup with a lease and pending values of series is split", async 
 
 /** The tests of the rare work: repair, migration, resumed snapshots, full disks and imports. */
 const rareWork =
-  /^test\/(?:runtime\/(?:sqlite\/|disk\/(?:backup-file|directory-lock|snapshot-parts))|storage\/(?:background-check|checkpoint|closed-state|full-view|group-|leases|state-shrinking|twin-migration|wal-damage)|cmd\/(?:deno-file|archive\/spool-directory))/;
+  /^test\/(?:runtime\/(?:sqlite\/|disk\/(?:backup-file|directory-lock|snapshot-parts))|storage\/(?:background-check|checkpoint|closed-state|full-view|group-|leases|state-shrinking|migrate|wal-damage)|cmd\/(?:deno-file|archive\/spool-directory))/;
 
 for (const path of findTests("test").filter((each) => rareWork.test(each))) {
   test(`${path} passes`, async () => {

@@ -9,12 +9,10 @@ import { applyAll } from "../../storage/apply-all.ts";
 import {
   assertDamaged,
   driver,
-  failing,
   flip,
   members,
   openedStore,
   withScene,
-  type Scene,
 } from "../../storage/store-scene.ts";
 
 // ------------------------------------------------------------------ across starts
@@ -166,50 +164,6 @@ test("bookkeeping that was changed is noticed", () => {
 test("bookkeeping that is missing is noticed", () => {
   withScene((scene) => {
     assertDamaged(scene.tampered("DELETE FROM meta"), scene.path, /table meta/);
-  });
-});
-
-/** Which format the file of a process that was killed now has. */
-function formatAfterCrash(scene: Scene): unknown {
-  const result = scene.crashed();
-  assert.ok(result.ok);
-  if (result.ok) result.store.close();
-  const database = driver.open(`${scene.path}-crashed`);
-  const row = database.prepare("SELECT format FROM meta").get();
-  database.close();
-  return row?.["format"];
-}
-
-test("a state that needs features has another format from then on, whatever is under way", () => {
-  withScene((scene) => {
-    for (let row = 0; row < 9; row++) scene.put(`a${row}`, "1");
-    assert.is(scene.store.flushSome(3), "more");
-    scene.put("b", "2");
-    assert.is(formatAfterCrash(scene), 5);
-    assert.is(scene.store.needFeatures(), "done");
-    assert.is(formatAfterCrash(scene), 6);
-    scene.store.flush();
-    assert.is(formatAfterCrash(scene), 6);
-    const digest = scene.store.digest();
-    scene.reopen();
-    assert.equal(scene.store.digest(), digest);
-    assert.is(scene.keys().length, 10);
-    scene.put("c", "3");
-    scene.store.flush();
-    assert.is(formatAfterCrash(scene), 6);
-  });
-});
-
-test("where a full disk has no room for the new format, nothing changes before the next attempt", () => {
-  withScene((scene) => {
-    scene.put("a", "1");
-    failing.sql = "UPDATE meta";
-    assert.is(scene.store.needFeatures(), "full");
-    failing.sql = null;
-    scene.store.flush();
-    assert.is(formatAfterCrash(scene), 5);
-    assert.is(scene.store.needFeatures(), "done");
-    assert.is(formatAfterCrash(scene), 6);
   });
 });
 

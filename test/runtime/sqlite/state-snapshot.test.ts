@@ -154,7 +154,7 @@ test("a view of tables with keys of several columns survives whatever changes ro
   withScene((scene) => {
     const database = driver.open(`${scene.path}-tables`);
     database.exec(
-      "CREATE TABLE lease (owner INTEGER, name TEXT, text TEXT, PRIMARY KEY (owner, name)) WITHOUT ROWID",
+      "CREATE TABLE lease (owner INTEGER, name TEXT, text TEXT, PRIMARY KEY (owner, name))",
     );
     database.exec("CREATE TABLE empty (id INTEGER PRIMARY KEY)");
     const insert = database.prepare("INSERT INTO lease VALUES (?, ?, 'old')");

@@ -7,7 +7,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { StoredRows } from "../../../storage/rows/stored-rows.ts";
 import { rowChecksum } from "../../../storage/tables/state-hash.ts";
-import { openSchema, twinsSql } from "../../../storage/tables/schema.ts";
+import { openSchema } from "../../../storage/tables/schema.ts";
 import { configure, prepareStatements } from "../../../storage/tables/statements.ts";
 import type { SqliteDatabase } from "../../../storage/sqlite/port.ts";
 import { driver } from "../../storage/store-scene.ts";
@@ -17,7 +17,6 @@ test("rows are found and put in order by an index, never by a look at all of the
   const database = driver.open(join(directory, "state.sqlite"));
   try {
     openSchema(database);
-    database.exec(twinsSql);
     const statements: string[] = [];
     const prepare = (sql: string) => {
       statements.push(sql);

@@ -1,21 +1,18 @@
-/** A database gets the twins of its indexes when their feature is in force, and never a part of them. */
+/** A database of an earlier format gets the twins of its indexes when it is opened, and never a part of them. */
 
 import { copyFileSync, cpSync, mkdtempSync, rmSync, statSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { encodeConfiguration } from "../../server/raft/configuration.ts";
 import { KeyValueStore } from "../../storage/state/key-value-store.ts";
-import { createTwins, migratedAtOnceBytesMax } from "../../storage/state/twin-migration.ts";
-import { useAllFeatures } from "./flipped-bits.ts";
+import { createTwins } from "../../storage/migrate.ts";
 import {
   assertDamaged,
   driver,
   failing,
-  members,
   openedStore,
-  roomy,
+  copyState,
   withScene,
   type Scene,
 } from "./store-scene.ts";
@@ -32,84 +29,68 @@ function formatOf(path: string) {
 const earlier = { format: 6, twins: 0 };
 const twinned = { format: 7, twins: 5 };
 
-/** Closes the store and opens it again. Returns the format in between, and adds the warnings to `warnings`. */
-function restart(scene: Scene, warnings: string[] = []) {
-  scene.store.close();
-  const format = formatOf(scene.path);
-  const opened = KeyValueStore.open({
-    driver,
-    path: scene.path,
-    warn: (line) => warnings.push(line),
-  });
+/** Opens the closed file, and returns the warnings. */
+function open(scene: Scene, keepsFormat = false): string {
+  const lines: string[] = [];
+  const warn = (line: string) => lines.push(line);
+  const opened = KeyValueStore.open({ driver, path: scene.path, warn, keepsFormat });
   assert.ok(opened.ok);
   scene.store = opened.store;
+  return lines.join("\n");
+}
+
+/** Closes the store and opens it again. Returns the format in between. */
+function restart(scene: Scene) {
+  scene.store.close();
+  const format = formatOf(scene.path);
+  open(scene);
   return format;
 }
 
-function fill(scene: Scene): void {
-  const featured = { ...members, features: ["tokens"] };
-  scene.store.apply(scene.entry("configuration", encodeConfiguration(featured)));
+/** Leaves a closed database that waits for its migration. */
+function closeUnmigrated(scene: Scene, format: 5 | 6 = 6) {
+  scene.bringIntoForce([]);
   for (const key of ["a", "b", "c"]) scene.put(key, key);
-  scene.store.sync();
+  const digest = scene.store.digest();
+  scene.closeWithFormat(format);
+  return digest;
 }
 
-test("without the feature, a database keeps the format that earlier versions read", () => {
-  withScene((scene) => {
-    fill(scene);
-    restart(scene);
-    assert.equal(restart(scene), earlier);
-  });
+test("a new database has the current format, whichever features are in force", () => {
+  withScene((scene) => assert.equal(restart(scene), twinned));
 });
 
-test("a small database is migrated at once, also during a flush and a snapshot", () => {
-  withScene((scene) => {
-    fill(scene);
-    const view = roomy(scene.store.prepareSnapshot());
-    for (const key of ["d", "e"]) scene.put(key, key);
-    assert.is(scene.store.flushSome(1), "more");
-    useAllFeatures(scene);
-    assert.equal(
-      view.read(1 << 20)?.rows.map(([key]) => key),
-      ["a", "b", "c"],
-    );
-    assert.equal(restart(scene), twinned);
-    assert.equal(scene.keys(), ["a", "b", "c", "d", "e"]);
+for (const format of [5, 6] as const) {
+  test(`format ${format} is raised when it is opened, and keeps its rows and hashes`, () => {
+    withScene((scene) => {
+      const digest = closeUnmigrated(scene, format);
+      assert.is(open(scene, true), "");
+      assert.equal(scene.keys(), ["a", "b", "c"]);
+      assert.equal([restart(scene), restart(scene)], [{ format, twins: 0 }, twinned]);
+      assert.equal([scene.store.digest(), scene.keys()], [digest, ["a", "b", "c"]]);
+    });
   });
-});
-
-test("a large database is migrated at the next start", () => {
-  withScene((scene) => {
-    fill(scene);
-    for (let at = 0; at < migratedAtOnceBytesMax >> 20; at++)
-      scene.put(`v${at}`, new Uint8Array(1 << 20));
-    scene.store.sync();
-    useAllFeatures(scene);
-    assert.equal([restart(scene), restart(scene)], [earlier, twinned]);
-    assert.is(scene.keys({ keysOnly: true }).length, 19);
-  });
-});
+}
 
 test("on a full disk, the database keeps its format and works, and a later start migrates it", () => {
   for (const sql of ["CREATE INDEX", "COMMIT"]) {
     withScene((scene) => {
-      fill(scene);
+      closeUnmigrated(scene);
       failing.sql = sql;
-      useAllFeatures(scene);
-      assert.equal(scene.keys(), ["a", "b", "c"]);
-      failing.sql = "CREATE INDEX";
-      const warnings: string[] = [];
-      assert.equal(restart(scene, warnings), earlier);
-      assert.match(warnings.join(), /has no second copies of its indexes yet.*free some space/);
+      assert.match(open(scene), /has no second copies of its indexes yet.*free some space/);
       failing.sql = null;
+      assert.ok(scene.store.lacksTwins);
+      scene.put("d", "d");
       assert.equal([restart(scene), restart(scene)], [earlier, twinned]);
+      assert.equal(scene.keys(), ["a", "b", "c", "d"]);
     });
   }
 });
 
 test("a crash during the migration leaves the earlier format, whole", () => {
   withScene((scene, other) => {
-    fill(scene);
-    useAllFeatures(scene);
+    closeUnmigrated(scene);
+    open(scene);
     other.store.close();
     for (const part of [0.1, 0.5, 0.99]) {
       for (const end of ["", "-wal"]) copyFileSync(scene.path + end, other.path + end);
@@ -122,22 +103,13 @@ test("a crash during the migration leaves the earlier format, whole", () => {
   });
 });
 
-/** Leaves a closed database that waits for its migration. */
-function closeUnmigrated(scene: Scene): void {
-  fill(scene);
-  failing.sql = "CREATE INDEX";
-  useAllFeatures(scene);
-  failing.sql = null;
-  scene.store.close();
-}
-
 test("a start announces the migration, skips one that was interrupted, and the next start tries again", () => {
   withScene((scene) => {
     closeUnmigrated(scene);
     const killed = mkdtempSync(join(tmpdir(), "kv-killed-"));
     const lines: string[] = [];
     const start = (path: string, whenMigrating = () => {}) => {
-      const open = (file: string) => {
+      const openFile = (file: string) => {
         const database = driver.open(file);
         const exec = (sql: string) => {
           if (sql.startsWith("CREATE INDEX")) whenMigrating();
@@ -147,7 +119,7 @@ test("a start announces the migration, skips one that was interrupted, and the n
       };
       lines.length = 0;
       const warn = (line: string) => lines.push(line);
-      const opened = KeyValueStore.open({ driver: { ...driver, open }, path, warn });
+      const opened = KeyValueStore.open({ driver: { ...driver, open: openFile }, path, warn });
       assert.ok(opened.ok);
       const { lacksTwins } = opened.store;
       opened.store.close();
@@ -171,23 +143,17 @@ test("a start announces the migration, skips one that was interrupted, and the n
   });
 });
 
-test("a snapshot of a cluster with the feature becomes a database with twins", () => {
+test("a snapshot of a database without twins becomes a database with twins", () => {
   withScene((scene, other) => {
-    fill(scene);
-    useAllFeatures(scene);
-    const view = roomy(scene.store.prepareSnapshot());
-    const recovery = other.store.beginRecovery(view.applied, view.digest);
-    for (let batch = view.read(100); batch; batch = view.read(100))
-      assert.is(recovery.add(batch), null);
-    assert.is(recovery.finish(), null);
-    recovery.install();
+    closeUnmigrated(scene);
+    open(scene, true);
+    copyState(scene, other);
     assert.equal(restart(other), twinned);
   });
 });
 
 test("a changed number of the format is damage that can be repaired, not a newer version", () => {
   withScene((scene) => {
-    useAllFeatures(scene);
     const opened = scene.tampered("UPDATE meta SET format = 15");
     assertDamaged(opened, scene.path, /does not match its checksum/);
     assert.ok(!opened.ok && opened.damage.isRepairable);
@@ -196,8 +162,10 @@ test("a changed number of the format is damage that can be repaired, not a newer
 
 test("the free space for the twins is counted in fragments, not in blocks of the best size for a write", () => {
   withScene((scene) => {
-    scene.store.close();
+    closeUnmigrated(scene);
     const database = driver.open(scene.path);
+    database.exec("VACUUM");
+    database.prepare("PRAGMA wal_checkpoint(TRUNCATE)").all();
     const migrate = (bavail: number): void => {
       database.exec("BEGIN");
       try {
