@@ -16,6 +16,7 @@ import { concurrencyKey } from "../../../server/state/jobs/job-gate.ts";
 import { indexKeyOf } from "../../../server/state/jobs/job-index.ts";
 import { execute } from "../../../server/state/keys/execute.ts";
 import type { Feature } from "../../../server/state/keys/known-features.ts";
+import { rulesIn } from "../../../server/state/rules.ts";
 
 const withSteps: readonly Feature[] = ["job-steps"];
 const withOptions: readonly Feature[] = [...withSteps, "job-options"];
@@ -52,8 +53,8 @@ class Queue {
   #run(operation: TransactionOperation) {
     const command = transactionOf([], operation);
     const entry = { index: index(++this.#entries), timeMs: 1_000 };
-    const features = new Set(this.#features);
-    return execute(this.#rows, new MapRequests(), { command, entry, features });
+    const rules = rulesIn({ features: this.#features });
+    return execute(this.#rows, new MapRequests(), { command, entry, rules });
   }
 }
 
