@@ -48,8 +48,8 @@ test("a long wait for a lock names the lease of its place", async () => {
   assertPartly(await sendEntering(store, { kind: "lock", name: "a", wait: 3_600_000 }), /lease 7/);
 });
 
-const handover = [{ isDue: true }, { jobs: [{ token: "t", attempt: 1, value: "" }] }].map((json) =>
-  rawAnswer(200, JSON.stringify(json)),
+const handover = [{ isDue: true }, { jobs: [{ token: "t", id: "a", attempt: 1, value: "" }] }].map(
+  (json) => rawAnswer(200, JSON.stringify(json)),
 );
 
 test("job take says that the command has run if the job cannot be finished", async () => {

@@ -28,7 +28,7 @@ test("with each node asked once, a frozen node costs one turn, and its request g
 });
 
 test("with each node asked once, a frozen node does not keep a job from its taker", async () => {
-  const jobs = [{ token: "t", attempt: 1, value: "one" }];
+  const jobs = [{ token: "t", id: "a", attempt: 1, value: "one" }];
   const oneJob = () => Response.json({ isDue: true, jobs });
   const { kv, asked } = fakeClient((each) => (isFirst(each) ? silent() : oneJob()), {
     ...once,
