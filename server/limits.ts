@@ -90,7 +90,7 @@ const defaults = {
   batchBytesMax: 1 << 20,
   /** Maximum bytes of values in the response to a batch of reads or queries. One result is always returned. */
   batchReadBytesMax: 4 << 20,
-  /** Maximum jobs in a batch. Without the feature `job-turns`, it is 60. */
+  /** Maximum jobs in a batch. */
   jobBatchMax: stepJobsMax,
   /** Maximum bytes of the values of the jobs that one batch takes. */
   jobBatchBytesMax: valueBytesMax,
@@ -101,7 +101,7 @@ const defaults = {
 
   /** Maximum time to live. */
   ttlMsMax,
-  /** Maximum keys with a time to live, including leases, until the feature `unlimited-expiry` is enabled. */
+  /** Maximum keys with a time to live, including leases, in the replay of entries of earlier releases. New writes have no maximum. */
   deadlinesMax,
   /** Maximum rows that are attached to one lease. */
   leaseKeysMax,
@@ -113,7 +113,7 @@ const defaults = {
   expiredPerEntry,
   /** Maximum characters of an idempotency key. */
   requestKeyBytesMax,
-  /** Maximum stored idempotency keys until the feature `lasting-requests` is in force. Then there is no maximum. */
+  /** Maximum stored idempotency keys in the replay of entries of earlier releases. New writes have no maximum. */
   requestsMax,
   /** Maximum bytes of the large results of idempotent requests, for each of the two lives of a key. */
   requestsBytesMax,

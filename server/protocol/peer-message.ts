@@ -99,7 +99,7 @@ export interface Answer {
   readonly body: Uint8Array;
 }
 
-/** Asks a member for a report about itself. Sent only if the feature `node-reports` is in force. */
+/** Asks a member for a report about itself. */
 export interface AskReport {
   readonly type: "askReport";
 }
@@ -112,7 +112,6 @@ export interface MemberReport {
 
 /**
  * The leader of `term` asks a voter to promise that it elects no leader for a time (`server/replica/loop/read-lease.ts`).
- * Sent only if the feature `read-leases` is in force.
  */
 export interface LeaseRequest {
   readonly type: "leaseRequest";

@@ -89,7 +89,7 @@ export class JobExchange {
   async #outcomeOf({ queue, finish }: AskedJobs, answer: TransactionAnswer): Promise<Exchanged> {
     if (!answer.ok) return answer;
     const [step] = answer.results;
-    // A stored result from before the feature `job-steps` does not name its jobs. They return when their leases end.
+    // A stored result of an earlier release does not name its jobs. They return when their leases end.
     if (step?.op !== "nextJobs")
       return { ok: true, finished: finish.map(() => answer.succeeded), jobs: [] };
     const { taken: tokens, usedUp } = step;

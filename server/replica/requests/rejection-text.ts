@@ -72,7 +72,7 @@ function ownText({ reason, key, numbers: [a, b] }: Rejection): RejectionText {
   }
 }
 
-/** A result from before the feature `result-codes` has a whole sentence. The end of a sentence tells which field it is about. */
+/** A stored result may have a whole sentence (`server/state/earlier/sentences.ts`). The end of a sentence tells which field it is about. */
 const fieldsOfSentences: readonly (readonly [end: RegExp, field: string])[] = [
   [/ would be below -?\d+$/, "min"],
   [/ would be above -?\d+$/, "max"],
