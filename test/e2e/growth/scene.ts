@@ -66,7 +66,7 @@ export class GrowthScene {
   /** The token has the same name in each home. */
   async enter(home: Home): Promise<Tenant> {
     const { keyspace } = home;
-    const token = await this.run(`token create app --keyspace ${keyspace} --write=`);
+    const token = await this.run(`token create app --keyspace ${keyspace} --write-all`);
     const endpoints = this.cluster.nodes.map(urlOfNode);
     const kv = connect(endpoints, { keyspace, token, timeout: loadTimeoutMs });
     this.#scope.onEnd(() => kv.close());

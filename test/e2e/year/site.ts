@@ -212,8 +212,8 @@ export class Site {
   }
 
   /** A client with all rights, which asks only this node. */
-  clientOf(node: ClusterNode, keyspace: string) {
-    const options = { keyspace, token: this.tokenOf("ops"), discover: false, timeout: yearWaitMs };
+  clientOf(node: ClusterNode, keyspace: string, token = this.tokenOf("ops")) {
+    const options = { keyspace, token, discover: false, timeout: yearWaitMs };
     const kv = connect(`127.0.0.1:${this.#portOf(node)}`, options);
     this.#scope.onEnd(() => kv.close());
     return kv;

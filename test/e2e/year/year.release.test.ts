@@ -7,6 +7,7 @@ import { randomBytes } from "node:crypto";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { masterTokenOf } from "../../../server/api/access/token-text.ts";
+import { must } from "../../../server/base/assert.ts";
 import { createCertificate } from "../../../server/socket/certificates/certificate.ts";
 import { skipped } from "../../harness/skipped.ts";
 import { type ClusterNode, memberSpecOf } from "../cluster.ts";
@@ -157,7 +158,7 @@ async function fillAndEmptyDisk(site: Site): Promise<void> {
   await until("the node has room", yearWaitMs, () => cache.put("page/new", "x"));
 }
 
-async function assertAllWrites(site: Site, node: ClusterNode): Promise<void> {
+async function assertAllWrites(site: Site, node: ClusterNode, token?: string): Promise<void> {
   const expected = [
     ...Array.from(site.programs, ([keyspace, program]) => ({
       keyspace,
@@ -167,7 +168,7 @@ async function assertAllWrites(site: Site, node: ClusterNode): Promise<void> {
     { keyspace: "cache", prefix: "page/", rows: ["page/new=x"] },
   ];
   for (const { keyspace, prefix, rows } of expected) {
-    const kv = site.clientOf(node, keyspace);
+    const kv = site.clientOf(node, keyspace, token);
     await until(`${keyspace} has each acknowledged write`, yearWaitMs, async () => {
       const found = await Array.fromAsync(
         kv.list({ prefix, level: "local" }),
@@ -191,7 +192,7 @@ async function compareCopies(site: Site): Promise<void> {
   assert.match(verdict, /^0 /);
   assert.match(verdict, /"gaps":\s*\[\]/);
   const { cluster } = await site.archive.restored("--no-tokens");
-  await assertAllWrites(site, cluster.node(1));
+  await assertAllWrites(site, cluster.node(1), must(cluster.token, "the restore made a token"));
 }
 
 const steps = [
