@@ -1,0 +1,181 @@
+/**
+ * The data of each release gets the features of 1.4.0 at the same index on all replicas: with a node that returns later, and after a
+ * restore.
+ */
+
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { connect } from "../../client/client.ts";
+import { builtInPorts, Cluster, type ClusterNode, formationMs } from "../e2e/cluster.ts";
+import { keyspacesAt, outcomeAt, shardStatusAt } from "../e2e/keyspaces.ts";
+import { type Scope, scopedTest } from "../e2e/scope.ts";
+import { urlOfNode } from "../e2e/standby-scene.ts";
+import { until } from "../e2e/wait.ts";
+import { loadTimeoutMs } from "../faults/form.ts";
+import { skipped } from "../harness/skipped.ts";
+import { allKinds, assertChanges, assertReads } from "./stored-2b670db5.ts";
+import { assertFlowChanges, assertFlowReads } from "./stored-4fffa1e9.ts";
+import { backupRevision } from "./stored-5eab9d2.ts";
+import { assertSplitChanges, assertSplitReads } from "./stored-b7abc4ed.ts";
+import { assertKeyspaceChanges, assertKeyspaceReads, keyspaceSamples } from "./stored-keyspaces.ts";
+import {
+  assertRows,
+  assertSessions,
+  claimBuiltInPorts,
+  portsInUse,
+  unpackStored,
+} from "./stored-scene.ts";
+
+interface Sample {
+  readonly release: string;
+  readonly backup: string;
+  readonly token?: string;
+  readonly flags?: readonly string[];
+  /** `hasLater`: the data has the rows that were written after the backup. */
+  readonly reads: (node: ClusterNode, hasLater: boolean) => Promise<void>;
+  readonly changes: (node: ClusterNode) => Promise<void>;
+}
+
+const samples: readonly Sample[] = [
+  {
+    release: "5eab9d2",
+    backup: "backup.sqlite",
+    reads: (node, hasLater) => assertRows(node, hasLater ? Infinity : backupRevision),
+    changes: assertSessions,
+  },
+  {
+    release: "2b670db5",
+    backup: "backup.sqlite",
+    token: allKinds.tokens.ops,
+    reads: assertReads,
+    changes: assertChanges,
+  },
+  ...keyspaceSamples.map(([release, sample]): Sample => ({
+    release,
+    backup: "backup.tar",
+    token: sample.tokens.ops,
+    flags: sample.nodeFlags,
+    reads: (node, hasLater) => assertKeyspaceReads(node, sample, { hasLater, isLocal: false }),
+    changes: (node) => assertKeyspaceChanges(node, sample),
+  })),
+  {
+    release: "b7abc4ed",
+    backup: "backup.tar",
+    reads: (node, hasLater) => assertSplitReads(node, { hasLater }),
+    changes: assertSplitChanges,
+  },
+  {
+    release: "4fffa1e9",
+    backup: "backup.tar",
+    reads: (node, hasLater) => assertFlowReads(node, { hasLater }),
+    changes: assertFlowChanges,
+  },
+];
+
+/** The newest of the features that every cluster of this version has. */
+const newest = "step-records";
+
+/** The status of each replica of the node. In the samples, every node has every shard. */
+async function replicasOf(node: ClusterNode) {
+  const all = [{ name: "default", shardCount: 1 }, ...(await keyspacesAt(node))];
+  const states = await Promise.all(
+    all.flatMap(({ name, shardCount: length = 1 }) =>
+      Array.from({ length }, (_, shard) => shardStatusAt(node, name, shard)),
+    ),
+  );
+  for (const { nodeId } of states) assert.is(nodeId, node.id);
+  return states;
+}
+
+/** Waits until the node has that feature, and has applied its whole log, in all shards. */
+async function untilBaseline(node: ClusterNode): Promise<void> {
+  await until(`all shards of node ${node.id} have ${newest}`, formationMs, async () =>
+    (await replicasOf(node)).every(
+      ({ features, leaderId, appliedIndex, lastLogIndex }) =>
+        features?.includes(newest) && leaderId !== null && appliedIndex === lastLogIndex,
+    ),
+  );
+}
+
+async function assertEqualHashes({ nodes }: Cluster): Promise<void> {
+  const states = await until("the replicas are at the same indexes", formationMs, async () => {
+    const asked = await Promise.all(nodes.map(replicasOf));
+    const indexes = asked.map((shards) => shards.map(({ appliedIndex }) => appliedIndex).join());
+    return new Set(indexes).size === 1 && asked;
+  });
+  const [first, ...others] = states.map((shards) => shards.map(({ stateHash }) => stateHash));
+  for (const hashes of others) assert.equal(hashes, first);
+}
+
+/** A job with a group needs a feature that no release before 1.4.0 has. */
+async function assertTakesWrites({ token }: Cluster, node: ClusterNode, keyspace = "default") {
+  using kv = connect(urlOfNode(node), {
+    keyspace,
+    timeout: loadTimeoutMs,
+    ...(token && { token }),
+  });
+  const jobs = kv.jobs("{upgraded}");
+  await jobs.add("new", { group: "g" });
+  const job = await jobs.take();
+  assert.equal([job?.text(), job?.group], ["new", "g"]);
+}
+
+async function mustRun(scope: Scope, cluster: Cluster, line: string): Promise<string> {
+  const said = await outcomeAt(scope, cluster, line);
+  assert.match(said, /^0 /, said);
+  return said;
+}
+
+for (const { release, backup, token = null, flags = [], reads, changes } of samples) {
+  scopedTest(`two nodes of ${release} take writes, and the third catches up`, async (scope) => {
+    if (!(await claimBuiltInPorts(scope))) return skipped(portsInUse);
+    const cluster = await Cluster.prepare(scope, { ports: builtInPorts, flags });
+    cluster.dataDirectory = join(unpackStored(scope, release), "kv-data");
+    cluster.token = token;
+    const checked = await mustRun(scope, cluster, `check --data-dir ${cluster.dataDirectory}`);
+    for (const id of [1, 3]) {
+      const position = new RegExp(`node-${id}: .* applied (\\d+), log \\d+ to (\\d+)`);
+      const [, applied, last] = position.exec(checked) ?? [];
+      assert.ok(Number(applied) < Number(last), `node ${id} has unapplied entries: ${checked}`);
+    }
+
+    for (const id of [1, 2]) cluster.node(id).start();
+    for (const node of cluster.running) {
+      await untilBaseline(node);
+      await reads(node, true);
+    }
+    await changes(cluster.node(2));
+    await assertTakesWrites(cluster, cluster.node(2));
+
+    cluster.startAll();
+    await cluster.whole();
+    await untilBaseline(cluster.node(3));
+    await assertEqualHashes(cluster);
+  });
+
+  scopedTest(`three nodes from a backup of ${release} take writes, and agree`, async (scope) => {
+    const cluster = await Cluster.prepare(scope);
+    const file = join(unpackStored(scope, release), backup);
+    const target = `--data-dir ${cluster.dataDirectory} --cluster ${cluster.spec}`;
+    await mustRun(scope, cluster, `restore ${file} ${target} --keep-ttls --keep-tokens`);
+    cluster.token = token;
+    cluster.startAll();
+    await cluster.whole();
+    await untilBaseline(cluster.node(2));
+    await reads(cluster.node(2), false);
+    await assertTakesWrites(cluster, cluster.node(2));
+    await assertEqualHashes(cluster);
+  });
+}
+
+scopedTest("shards that are restored from a backup of 1cac0c90 take writes", async (scope) => {
+  const cluster = await Cluster.start(scope);
+  const file = join(unpackStored(scope, "1cac0c90"), "backup.tar");
+  await mustRun(scope, cluster, `keyspace restore shop --file ${file} --keep-ttls`);
+  await assertTakesWrites(cluster, cluster.node(2), "shop");
+  await untilBaseline(cluster.node(2));
+  await assertEqualHashes(cluster);
+});
+
+test.run();
