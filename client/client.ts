@@ -86,7 +86,6 @@ import type {
 import {
   checkChange,
   checkKeys,
-  checkSelection,
   codecOf,
   codecsOfQueue,
   prefixIn,
@@ -513,7 +512,6 @@ export class Client {
     selection: DeletionSelection,
     options: DeleteRangeOptions = {},
   ): Promise<{ readonly deleted: number; readonly revision: number }> {
-    checkSelection(selection, "not_applied");
     checkOptions("the selection of deleteRange", selection);
     checkOptions("deleteRange", options);
     return this.#keys.deleteRange(optionsAtCall(selection), optionsAtCall(options));
@@ -564,7 +562,6 @@ export class Client {
    * or when a reload replaces its single node.
    */
   watch(selection: WatchSelection, options: CallOptions = {}): AsyncGenerator<Change, void> {
-    checkSelection(selection);
     checkOptions("the selection of watch", selection);
     options = checkOptions("watch", options);
     const { signal } = options;

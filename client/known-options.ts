@@ -1,17 +1,9 @@
 /** Finds wrong arguments in programs that no compiler has checked. */
 
-import { badArgument, type Outcome } from "./values/error.ts";
+import { badArgument } from "./values/error.ts";
 import { json } from "./values/json.ts";
 import type { Codec } from "./values/codec.ts";
-import { isObject } from "./values/parts.ts";
 import { isSchema, type StandardSchema } from "./values/schema.ts";
-
-/** For methods that need a selection. */
-export function checkSelection(selection: object, outcome?: Outcome): void {
-  if (isObject(selection)) return;
-  const detail = '`selection` says which keys; use an object, such as { prefix: "user/" }';
-  throw badArgument(detail, "selection", { outcome });
-}
 
 export function checkKeys(keys: readonly string[]): void {
   if (Array.isArray(keys)) return;

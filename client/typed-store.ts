@@ -14,7 +14,7 @@ import {
 } from "./indexes/migrate-values.ts";
 import { TypedFields } from "./indexes/typed-fields.ts";
 import { listingWith, type Listing } from "./keys/listing.ts";
-import { checkChange, checkKeys, checkSelection } from "./known-options.ts";
+import { checkChange, checkKeys } from "./known-options.ts";
 import type { Mirror, MirrorOptions } from "./watch/mirror.ts";
 import type {
   CallOptions,
@@ -249,7 +249,6 @@ export class TypedStore<T> {
   }
 
   #watch(given: WatchSelection, options: CallOptions): AsyncGenerator<Change, void> {
-    checkSelection(given);
     const selection = optionsAtCall(checkOptions("the selection of a typed watch", given));
     const { since, prev, signal } = selection;
     const where =

@@ -80,21 +80,7 @@ export function firstCutFrom(
   revisions: readonly number[],
   steps: readonly DeliveryStep[],
 ): number[] {
-  const cut = [...revisions];
-  const isInCut = ({ shard, revision }: DeliveryStep): boolean => revision <= (cut[shard] ?? 0);
-  const deliveries = deliveriesOf(steps);
-  // A later revision of a shard brings steps of other deliveries into the cut.
-  for (let hasMoved = true; hasMoved;) {
-    hasMoved = false;
-    for (const delivery of deliveries) {
-      for (const step of delivery.slice(0, delivery.findLastIndex(isInCut) + 1)) {
-        if (isInCut(step)) continue;
-        cut[step.shard] = step.revision;
-        hasMoved = true;
-      }
-    }
-  }
-  return cut;
+  return consistentCut(revisions, steps, ({ missing }) => [missing.shard, missing.revision]);
 }
 
 /** The last consistent cut at or before `revisions`. `steps` has the steps of a window that contains these revisions. */
@@ -102,17 +88,27 @@ export function lastCutUpTo(
   revisions: readonly number[],
   steps: readonly DeliveryStep[],
 ): number[] {
+  return consistentCut(revisions, steps, ({ early }) => [early.shard, early.revision - 1]);
+}
+
+/** If the cut has a step `early` without an earlier one that is `missing`, `moved` gives a shard another revision. */
+function consistentCut(
+  revisions: readonly number[],
+  steps: readonly DeliveryStep[],
+  moved: (gap: Record<"missing" | "early", DeliveryStep>) => [shard: number, revision: number],
+): number[] {
   const cut = [...revisions];
   const isInCut = ({ shard, revision }: DeliveryStep): boolean => revision <= (cut[shard] ?? 0);
   const deliveries = deliveriesOf(steps);
-  // An earlier revision of a shard takes steps of other deliveries out of the cut.
+  // Another revision of a shard can open a gap in another delivery.
   for (let hasMoved = true; hasMoved;) {
     hasMoved = false;
     for (const delivery of deliveries) {
-      const missing = delivery.findIndex((step) => !isInCut(step));
-      const early = missing < 0 ? undefined : delivery.slice(missing).find(isInCut);
-      if (early === undefined) continue;
-      cut[early.shard] = early.revision - 1;
+      const missing = delivery.find((step) => !isInCut(step));
+      const early = missing && delivery.slice(delivery.indexOf(missing)).find(isInCut);
+      if (missing === undefined || early === undefined) continue;
+      const [shard, revision] = moved({ missing, early });
+      cut[shard] = revision;
       hasMoved = true;
     }
   }

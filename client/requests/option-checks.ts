@@ -71,8 +71,10 @@ const unknownOption = (method: CheckedMethod, name: string): KvError =>
     name,
   );
 
-const noObject = (method: CheckedMethod): KvError =>
-  rejection(method, `${method} takes an object; ${adviceFor(method)}`, "options");
+function noObject(method: CheckedMethod): KvError {
+  const field = method.startsWith("the selection") ? "selection" : "options";
+  return rejection(method, `${method} takes an object; ${adviceFor(method)}`, field);
+}
 
 /** `unknownName` is the option that the method does not have. */
 function adviceFor(method: CheckedMethod, unknownName = ""): string {

@@ -12,8 +12,6 @@ import { isSchema, type Check, type StandardSchema } from "./schema.ts";
  */
 export function json<T>(schema: StandardSchema<T>, options?: JsonOptions): Codec<T>;
 export function json<T>(check?: Check<T>, options?: JsonOptions): Codec<T>;
-// With this signature, `checks.map(json)` compiles although `map` passes an index.
-export function json<T>(check?: Check<T>): Codec<T>;
 export function json<T>(schema?: StandardSchema<T> | Check<T>, options?: JsonOptions): Codec<T> {
   if (schema !== undefined && typeof schema !== "function" && !isSchema(schema))
     throw badArgument("`schema` is neither a Standard Schema nor a function", "schema");
@@ -25,9 +23,7 @@ export function json<T>(schema?: StandardSchema<T> | Check<T>, options?: JsonOpt
   return { contentType: jsonType, encode, decode, ...given };
 }
 
-function checkedOptions(options: JsonOptions | number = {}): JsonOptions {
-  // The last signature of `json` allows a number.
-  if (typeof options === "number") return {};
+function checkedOptions(options: JsonOptions = {}): JsonOptions {
   const unknown = hasFields(options)
     ? namesOf(options).find((name) => name !== "unknownFields" && options[name] !== undefined)
     : "options";

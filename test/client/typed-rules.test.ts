@@ -529,7 +529,6 @@ test("`json` rejects an unknown option", () => {
   );
   assert.throws(() => json(user, "drop" as never), /object/);
   json(user, { other: undefined } as object);
-  [(value: unknown) => user.parse(value)].map(json);
 });
 
 test.run();
