@@ -29,7 +29,6 @@ import type { Clock } from "../server/ports.ts";
 import type { NodeId } from "../server/raft/entry.ts";
 import type { Replica } from "../server/replica/loop/replica.ts";
 import type { Watches } from "../server/replica/watch/watches.ts";
-import { limitedDeadlinesOf } from "../server/state/earlier/deadline-limit.ts";
 import { noKeyspaces } from "../server/store/keyspaces.ts";
 import { noObjects, type ObjectPort } from "../server/store/objects.ts";
 import type { GroupProcess } from "./groups/group-process.ts";
@@ -219,7 +218,6 @@ export class LabServer {
     return {
       store,
       lookup: (query: Parameters<typeof machine.lookup>[0]) => machine.lookup(query),
-      limitedDeadlines: () => limitedDeadlinesOf(machine),
       logTimeMs: logTime.ms,
       wallMs: conditions.agreedWallMs(this.process.clock.wallMs()),
     };

@@ -232,7 +232,7 @@ export class ObjectBatch {
     return {
       key: this.#resultKey(once),
       value: stringifyJson({ request: once.fingerprint, ...said }),
-      ttl: Math.min(once.lifeMs, this.data.resultTtlMsMax ?? Infinity),
+      ttl: once.lifeMs,
     };
   }
 

@@ -5,8 +5,6 @@ export interface ObjectData {
   readonly nowMs: number;
   /** The time by which the log is ahead of the time of day (`call-rows.ts`). Default: 0. */
   readonly leadMs?: number;
-  /** Maximum time for which the result of a call with an idempotency key is kept. Default: no maximum. */
-  readonly resultTtlMsMax?: number;
   get(key: string): StoredRow | null;
   /**
    * For data on other machines: like `get`, but returns null if the row is not here yet, and `fetchMissing` reads it. So the

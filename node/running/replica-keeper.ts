@@ -12,7 +12,6 @@ import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts"
 import { formedConfiguration, type Formed } from "../../server/replica/members/formation.ts";
 import { Backups, type BackupSource } from "../../server/replica/requests/backups.ts";
 import { featuresOfRelease } from "../../server/state/keys/known-features.ts";
-import { limitedDeadlinesOf } from "../../server/state/earlier/deadline-limit.ts";
 import type { Query, QueryResult } from "../../server/state/commands/command.ts";
 import type { Suspect } from "../../storage/directory/group-files.ts";
 import { LogDamaged } from "../../storage/log/damage.ts";
@@ -30,8 +29,6 @@ export interface LocalReader {
   readonly logTimeMs: number;
   /** The time of day on which the members agree. */
   readonly wallMs: number;
-  /** The number of rows that count against `deadlinesMax`. Throws if the data is damaged. */
-  readonly limitedDeadlines: () => number;
   /** For linearizable reads of this replica. Without it, the caller reads through its client. */
   readonly store?: Pick<ReplicaStore, "get"> | null;
 }
@@ -153,7 +150,6 @@ export abstract class ReplicaKeeper {
     if (replica.info.isLeftBehind) return null;
     return {
       lookup: (query) => this.#reporting(() => replica.machine.lookup(query)),
-      limitedDeadlines: () => this.#reporting(() => limitedDeadlinesOf(replica.machine)),
       store: this.store,
       logTimeMs: replica.logTime.ms,
       wallMs: replica.conditions.agreedWallMs(this.#options.clock.wallMs()),

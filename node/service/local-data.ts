@@ -8,14 +8,12 @@ import type { ObjectHost } from "../../client/objects/object-host.ts";
 import { shardOfKey } from "../../client/wire/shard-key.ts";
 import { layoutOf, type FoundKeyspace } from "../../server/state/catalog/catalog-table.ts";
 import type { Shard } from "../../server/state/catalog/catalog.ts";
-import { deadlinesMax } from "../../server/state/earlier/deadline-limit.ts";
 import { rangeOf } from "../../server/store/options.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { LocalReader } from "../running/replica-keeper.ts";
 import { leadMsOf, nowMsOf } from "./runner/runner-shard.ts";
 
 const listBytesMax = 32 << 20;
-const minuteMs = 60_000;
 
 /** `reader` returns null while this node has no data that it can vouch for. Then methods get the time of `nowMs`. */
 export const localData =
@@ -67,17 +65,6 @@ class LocalData implements ObjectData {
     this.nowMs = nowMsOf(reader);
     this.leadMs = leadMsOf(reader);
     this.#reader = reader;
-  }
-
-  /**
-   * Until the feature `unlimited-expiry` is in force, the cluster has room for a limited number of keys that expire.
-   * Leases, locks and programs need that room too. So with very many calls, the results expire earlier.
-   */
-  get resultTtlMsMax(): number {
-    const used = this.#reader.limitedDeadlines() / deadlinesMax;
-    if (used < 0.3) return Infinity;
-    if (used < 0.6) return 60 * minuteMs;
-    return used < 0.8 ? 5 * minuteMs : minuteMs;
   }
 
   get(key: string): StoredRow | null {

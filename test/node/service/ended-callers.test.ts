@@ -19,7 +19,7 @@ test("a call is not executed if its token is revoked while it waits", async () =
   const kind = object("counter", { value: 0 }, { get: () => ++runs }) as unknown as AnyKind;
   const reader: LocalReader = {
     lookup: () => ({ type: "get", row: null }),
-    ...{ logTimeMs: 0, wallMs: 0, limitedDeadlines: () => 0 },
+    ...{ logTimeMs: 0, wallMs: 0 },
   };
   const serves = Promise.withResolvers<null>();
   // Until the node serves, it has no data, and calls wait.
@@ -57,7 +57,7 @@ test("calls that take long together do not keep the node from its other work", a
   const get = async (): Promise<undefined> => void pauses.push(runs);
   const reader: LocalReader = {
     lookup: () => ({ type: "get", row: null }),
-    ...{ logTimeMs: 0, wallMs: 0, limitedDeadlines: () => 0 },
+    ...{ logTimeMs: 0, wallMs: 0 },
   };
   const registry = new ObjectRegistry({
     kinds: [kind],

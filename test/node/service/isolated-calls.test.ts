@@ -3,11 +3,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError } from "../../../client/client.ts";
-import type { AnyKind } from "../../../client/objects/kind.ts";
-import { ObjectsInUse } from "../../../client/objects/objects-in-use.ts";
 import { simulate, type Lab } from "../../../lab/simulate.ts";
 import { changesOf } from "../../../node/service/changes.ts";
-import { localData } from "../../../node/service/local-data.ts";
 import { object } from "../../../client/objects/object.ts";
 
 const shelf = object(
@@ -90,26 +87,6 @@ test("the result of a call is remembered for the life of its idempotency key", (
     };
     assert.is(await keptMinutes("k"), 24 * 60);
     assert.is(await keptMinutes("kv-10m-k"), 10);
-  }));
-
-test("while the number of keys that expire is limited, results leave room for other keys", () =>
-  simulate({ objects: [], seeds: 1 }, async (lab) => {
-    const keptMinutes = async (count: number, lifeMs: number): Promise<number> => {
-      const data = localData(lab.kv, () => ({
-        lookup: () => ({ type: "get", row: null }),
-        ...{ logTimeMs: 0, wallMs: 0, limitedDeadlines: () => count },
-      }));
-      const clock = { monotonicMs: () => lab.now };
-      const objects = new ObjectsInUse({ warn: assert.unreachable, kv: lab.kv, clock, data });
-      const id = `with-${count}-${lifeMs}`;
-      const once = { key: "k", fingerprint: "", lifeMs };
-      await objects.call(shelf as unknown as AnyKind, id, { method: "add", args: [], once });
-      return Math.ceil(((await lab.kv.get(`shelf//${id}/k`))?.ttlMs ?? 0) / 60_000);
-    };
-    assert.is(await keptMinutes(100_000, 86_400_000), 24 * 60);
-    assert.is(await keptMinutes(200_000, 86_400_000), 60);
-    assert.is(await keptMinutes(200_000, 600_000), 10);
-    assert.is(await keptMinutes(450_000, 86_400_000), 1);
   }));
 
 test("a field that is undefined at first may get any type", () =>
