@@ -103,7 +103,7 @@ import { textOfKey } from "./keys/call-order.ts";
 import { KeyCalls, type KeyCallsPort } from "./keys/key-calls.ts";
 import { plainView, type Transaction } from "./keys/transaction.ts";
 import type { TransactionView } from "./keys/transaction.ts";
-import { acquire } from "./locks/turn.ts";
+import { acquire } from "./locks/acquisition.ts";
 import { Series } from "./series/series.ts";
 import { fetchedObjects } from "./objects/fetched-data.ts";
 import type { Kind, Stub, AnyKind } from "./objects/kind.ts";

@@ -108,7 +108,7 @@ export class JobHold {
       ttlMs: held.ttlMs,
       from: held.from,
       closing: port.closing,
-      renew: () => this.#token.inTurn(() => this.#renew()),
+      renew: () => this.#token.inOrder(() => this.#renew()),
       end: () => settled,
       whyGone: () => (this.#isCancelled ? cancelledText : undefined),
     });
@@ -174,7 +174,7 @@ export class JobHold {
       await this.#token.ascertain();
       await this.attempts.store(this.#token.text);
     };
-    await outlastOutages(() => this.#token.inTurn(store), { signal }).catch(nothing);
+    await outlastOutages(() => this.#token.inOrder(store), { signal }).catch(nothing);
     await this.#ending?.sent.catch(nothing);
   }
 
@@ -194,7 +194,7 @@ export class JobHold {
       await this.#token.ascertain();
       return step(this.#token.text);
     };
-    return outlastOutages(() => this.#token.inTurn(send), patience);
+    return outlastOutages(() => this.#token.inOrder(send), patience);
   }
 
   /** Sends nothing if `tryToEnd` has ended the job. If no node responds, `settle` sends `again`. */
@@ -206,7 +206,7 @@ export class JobHold {
   }
 
   async #sendEnding(step: JobStep): Promise<void> {
-    await this.#token.turn;
+    await this.#token.idle;
     if (this.#phase === "unknown") throw notHeld("the outcome of an earlier call is unknown");
     if (this.#phase !== "ended") await this.#token.use(step);
   }
@@ -214,7 +214,7 @@ export class JobHold {
   /** `hasEnded` tells from the result of `step` whether the job has ended. Without it, each result ends the job. */
   async tryToEnd<T>(step: JobStep<T>, hasEnded?: (result: T) => boolean): Promise<T> {
     this.#checkHeld();
-    const trying = this.#token.inTurn((token) => this.#try(step, token, hasEnded));
+    const trying = this.#token.inOrder((token) => this.#try(step, token, hasEnded));
     this.#trying = trying;
     try {
       return await trying;

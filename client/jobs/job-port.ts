@@ -12,7 +12,7 @@ import type { BatchSupport } from "../requests/batch-support.ts";
 export type JobWriteCall = Pick<Call, "method" | "path" | "headers" | "body">;
 
 export interface JobPort {
-  /** Does what `write` does. Many calls at once wait for their turn, which a lease could not bear. */
+  /** Does what `write` does. Many calls at once wait for a slot, which a lease could not bear. */
   readonly add: (call: JobWriteCall, signal?: AbortSignal) => Promise<Reply>;
   /** Sends a write with a new idempotency key, unless the call has a key. */
   readonly write: (call: JobWriteCall) => Promise<Reply>;

@@ -313,7 +313,7 @@ export class JobRun {
     const send = givingBack(this.#hold, { ...reasonOf(reason), ...terms });
     try {
       this.#hold.checkPatience(this.#patience);
-      // A call of the handler may still be in flight, so the step is chosen in its turn.
+      // A call of the handler may still be in flight, so the step is chosen after that call.
       await this.#end((token) => (this.#hold.cutOff?.again ?? send)(token));
     } catch (lost) {
       this.#reportLost(lost, "given back");

@@ -17,7 +17,7 @@ export class JobToken {
   #text: string;
   /** The idempotency key of a renewal that may have changed the token. Only its retry tells the new token. */
   #renewalKey: string | undefined;
-  #turn: Promise<unknown> = settled;
+  #idle: Promise<unknown> = settled;
 
   constructor(port: JobPort, held: HeldJob) {
     this.#port = port;
@@ -36,14 +36,14 @@ export class JobToken {
   }
 
   /** Resolves when no request with the token is in flight or waits. It never rejects. */
-  get turn(): Promise<unknown> {
-    return this.#turn;
+  get idle(): Promise<unknown> {
+    return this.#idle;
   }
 
   /** Does what `use` does, after the earlier requests. */
-  inTurn<T>(step: JobStep<T>): Promise<T> {
-    const result = this.#turn.then(() => this.use(step));
-    this.#turn = result.catch(nothing);
+  inOrder<T>(step: JobStep<T>): Promise<T> {
+    const result = this.#idle.then(() => this.use(step));
+    this.#idle = result.catch(nothing);
     return result;
   }
 
@@ -60,7 +60,7 @@ export class JobToken {
     if (!this.isCertain) await this.#sendRenewal();
   }
 
-  /** Call it in a turn. */
+  /** Call it through `inOrder`. */
   async renew(): Promise<void> {
     // A retry may get the token of a renewal that is long ago, so a new renewal follows.
     await this.ascertain();

@@ -16,7 +16,7 @@
  *   next-request.ts     the request that takes jobs, and its retries
  *   handover.ts         a job that was taken, but not begun
  *   outages.ts          repeats a request until a node responds
- *   parking.ts          a job that waits for its turn after lost leases
+ *   parking.ts          a job that waits for a permit after lost leases
  *   worker.ts           `work`: keeps its places busy
  *   job-run.ts          one attempt of a worker: the handler, its timeout and its result
  *   resumable-job.ts    `step`, `sleep`, `waitFor` and `children`

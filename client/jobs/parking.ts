@@ -1,5 +1,5 @@
 /**
- * A job that waits for its turn (`requests/last-attempts.ts`) is *parked*: the worker gives it back with a delay, and renews that
+ * A job that waits for its permit (`requests/last-attempts.ts`) is *parked*: the worker gives it back with a delay, and renews that
  * delay like a lease. So the job has no place, no worker takes it again and again, and it keeps its attempt if the process dies.
  */
 
@@ -24,15 +24,15 @@ interface Parking {
   readonly stopping: AbortSignal;
 }
 
-/** Parks the job until its turn has come or the worker stops, and then makes it due. It never rejects. */
+/** Parks the job until it gets its permit or the worker stops, and then makes it due. It never rejects. */
 export async function park(
   port: JobPort,
   job: HeldJob,
   { kind, stopping }: Parking,
 ): Promise<void> {
   const { returns } = port.isolation.lastAttempts;
-  const turn = port.isolation.lastAttempts.wait(kind);
-  const over = AbortSignal.any([turn.signal, stopping]);
+  const permit = port.isolation.lastAttempts.wait(kind);
+  const over = AbortSignal.any([permit.signal, stopping]);
   const { path } = job;
   const ttlMs = Math.max(delayMsMin, job.ttlMs);
   // A job that is given back as a suspect counts as taken.
@@ -53,5 +53,5 @@ export async function park(
   } catch {
     // The job was cancelled or taken, or it is due after its delay.
   }
-  turn.abort();
+  permit.abort();
 }

@@ -285,7 +285,7 @@ export class JobWorker implements LocalWorker {
       return undefined;
     const kind = this.#options.pausesClient ? null : attemptKindOf(job);
     if (isolation.pause !== null) await gaveBack(port, job);
-    else if (kind !== null) return this.#doInTurn(job, kind);
+    else if (kind !== null) return this.#doWithPermit(job, kind);
     else if (job.isSuspect !== true || !this.#options.pausesClient) return this.#do(job);
     else if (isolation.hasSuspect) await gaveBack(port, job, { delay: laterDelay });
     else {
@@ -300,7 +300,7 @@ export class JobWorker implements LocalWorker {
   }
 
   /** Does a job that has lost a lease, or parks it. */
-  async #doInTurn(taken: HeldJob, kind: AttemptKind): Promise<HeldJob | undefined> {
+  async #doWithPermit(taken: HeldJob, kind: AttemptKind): Promise<HeldJob | undefined> {
     const { port, queue, ttlMs } = this.#options;
     const { lastAttempts } = port.isolation;
     // The last attempts of the same batch come first, because this job may kill the process before they are parked.

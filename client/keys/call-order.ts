@@ -134,7 +134,7 @@ export class CallOrder {
     };
     if (earlier.length > 0) {
       const release = groups[0]?.use.startsWith("queue") === true ? groups[0].hold() : null;
-      await this.#turn(Promise.all(earlier), waiting.add(call, null), () => {
+      await this.#awaitEarlier(Promise.all(earlier), waiting.add(call, null), () => {
         release?.();
         leave();
       });
@@ -217,14 +217,14 @@ export class CallOrder {
     if (KvError.is(error) && isPassing(error)) waiting.rejectOverdue(error);
   }
 
-  async #turn(
+  async #awaitEarlier(
     earlier: Promise<unknown>,
-    { turn, begin }: WaitingCall<null>,
+    { begun, begin }: WaitingCall<null>,
     leave: () => void,
   ): Promise<void> {
     void earlier.then(begin);
     try {
-      await turn;
+      await begun;
     } catch (error) {
       // Later calls must not overtake the calls before this one.
       void earlier.then(leave);

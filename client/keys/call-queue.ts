@@ -77,7 +77,7 @@ interface Waiting<T, R> {
   readonly reject: (error: unknown) => void;
   /** Runs code in the asynchronous context of the call. */
   readonly inContext: (run: () => void) => void;
-  /** A call that is `over` has been rejected. It is dropped when its turn comes. */
+  /** A call that is `over` has been rejected. It is dropped when it would be sent. */
   state: "waiting" | "sent" | "over";
   /** Whether a request with this call has been rejected, so that it shares no other one. */
   isApart: boolean;

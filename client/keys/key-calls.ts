@@ -100,7 +100,7 @@ export class KeyCalls {
   readonly #order: CallOrder;
   readonly #together: Together;
   readonly #transactions: TransactionPort;
-  /** Sends the requests of a call whose turn has come. */
+  /** Sends the requests of a call that no longer waits for earlier calls. */
   readonly #writes: WritePort;
 
   /** The client of a shard has the order of calls of `whole`, which are those of its keyspace. */
@@ -325,8 +325,8 @@ export class KeyCalls {
 
   /** The first page waits for the earlier writes of the key. */
   history(key: string, options: HistoryOptions): EntryVersions {
-    const turn = (): Promise<void> => this.#inOrder(key, "look", options, async () => {});
-    return fetchVersions(key, options, { read: this.#port.read, turn });
+    const awaitEarlier = (): Promise<void> => this.#inOrder(key, "look", options, async () => {});
+    return fetchVersions(key, options, { read: this.#port.read, awaitEarlier });
   }
 
   count(selection: Selection & GetOptions, source?: ListSource): Promise<number> {

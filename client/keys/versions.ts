@@ -24,17 +24,20 @@ export interface EntryVersions<E = Entry> extends ItemListing<EntryVersion<E>> {
   readonly oldestRevision: number;
 }
 
-/** `turn` resolves when the first page may be fetched. */
+/** `awaitEarlier` resolves when the first page may be fetched. */
 export function fetchVersions(
   key: string,
   options: HistoryOptions,
-  { read, turn }: Pick<RequestPort, "read"> & { readonly turn: () => Promise<void> },
+  {
+    read,
+    awaitEarlier,
+  }: Pick<RequestPort, "read"> & { readonly awaitEarlier: () => Promise<void> },
 ): EntryVersions {
   let oldest: number | null = null;
   async function* items(): AsyncGenerator<EntryVersion, void> {
     let { revision, limit: left = Infinity } = options;
     checkListLimit(left);
-    await turn();
+    await awaitEarlier();
     const pin = ClusterPin.ofRevision(revision);
     while (left > 0) {
       const query = queryText({

@@ -3,14 +3,14 @@
  * and the clients that come from one `connect` share only what concerns the nodes:
  *
  *   shared, in this file     sockets, the token, the members and their addresses, which nodes are silent
- *   for each keyspace        the leader, which nodes reject requests, the order of calls, shared requests, turns
+ *   for each keyspace        the leader, which nodes reject requests, the order of calls, shared requests, slots
  *
  * The other files of this folder:
  *
  *   keyspace-name.ts         which names are valid
  *   keyspace-route.ts        the path of a request, and the id that tells a keyspace from a later one of its name
  *   keyspace-endpoints.ts    the order in which the nodes get the requests of a keyspace
- *   shard-map.ts             the shards of a keyspace, each with its own order of nodes and its own turns
+ *   shard-map.ts             the shards of a keyspace, each with its own order of nodes and its own slots
  *
  * Requests for the keyspace `default` have no prefix.
  */
@@ -28,7 +28,7 @@ import type { RequestChannel } from "../requests/port.ts";
 import { RequestLoop, type RequestLoopOptions } from "../requests/request-loop.ts";
 import type { Fetch, FetchInit } from "../requests/request-parts.ts";
 import { TokenSource } from "../requests/token.ts";
-import { Turns } from "../requests/turns.ts";
+import { Slots } from "../requests/slots.ts";
 import { fetchOfRuntime, isFetchReplaced } from "../sockets/runtime.ts";
 import { millisecondsOf } from "../values/time.ts";
 import { KeyspaceEndpoints } from "./keyspace-endpoints.ts";
@@ -149,7 +149,7 @@ export class Connections<C> {
       const requests = new RequestLoop({ ...ways, ...own });
       // Node.js 20 warns of more than ten listeners of one signal.
       const closing = own.shard === undefined ? signal : AbortSignal.any([signal]);
-      return { requests, turns: new Turns(requests, timeoutMs, closing) };
+      return { requests, slots: new Slots(requests, timeoutMs, closing) };
     };
     if (name === nameOfDefault) {
       return { channel: channelOf({ endpoints: this.#endpoints, keyspace: null }), map: null };

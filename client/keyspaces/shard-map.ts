@@ -3,7 +3,7 @@
  *
  *   1. The first answer tells the *layout*: the number of shards, and the depth of their keys. A keyspace without shards
  *      has none, and needs nothing else of this file.
- *   2. From then on each shard has a *channel*, with its own order of nodes and its own turns. So a shard that is down
+ *   2. From then on each shard has a *channel*, with its own order of nodes and its own slots. So a shard that is down
  *      delays no call of another one.
  *   3. The client loads the *map* once: the nodes and the leader of each shard. Later answers correct the leaders.
  *
@@ -119,10 +119,10 @@ export class ShardMap {
 
   /** Asks for the map. An error has the outcome that `call` has if it is not sent. */
   async load(call: Pick<Call, "signal" | "write">): Promise<void> {
-    const { turn, begin } = this.#waiting.add(call, null);
+    const { begun, begin } = this.#waiting.add(call, null);
     const loading = this.#load();
     loading.then(begin, begin);
-    await turn;
+    await begun;
     await loading.catch((error: unknown) => {
       throw KvError.is(error) ? error.withOutcome(call.write ? "not_applied" : undefined) : error;
     });
@@ -196,7 +196,7 @@ export class ShardMap {
           return any.clusterId;
         },
       },
-      turns: { ask: (given) => sending(given, ({ turns }, call) => turns.ask(call)) },
+      slots: { ask: (given) => sending(given, ({ slots }, call) => slots.ask(call)) },
     };
   }
 }

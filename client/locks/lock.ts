@@ -10,7 +10,7 @@
  *
  * The life of a lock:
  *
- *   1. The client waits in the queue until it is the first (`turn.ts`).
+ *   1. The client waits in the queue until it is the first (`acquisition.ts`).
  *   2. It renews the lease of the lock three times during each time to live (`lease.ts`).
  *   3. `release` ends the lease, and the next client in the queue gets the lock.
  *   4. If no renewal succeeds in time, the nodes release the lock, and `signal` tells the program.

@@ -1,5 +1,5 @@
 /**
- * Copies the arguments of methods. A call waits for its turn, and its method may run several times, so neither the caller
+ * Copies the arguments of methods. A call waits for earlier calls, and its method may run several times, so neither the caller
  * nor an earlier run may change what a run gets.
  *
  * `structuredClone` does not fit: it rejects functions and proxies, and objects of a class would lose their methods.

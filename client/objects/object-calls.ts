@@ -7,7 +7,7 @@
  *   2. What they have changed becomes one transaction. Its condition is that the object still has the revision that the
  *      methods have seen.
  *   3. If another node was faster, the condition fails. This node has the newer state then, and the calls run again. If
- *      that happens again, the node waits for its turn (`object-turn.ts`).
+ *      that happens again, the node waits for the object's lock (`object-lock.ts`).
  *   4. If the outcome is unknown because the leader has died, the client sends the transaction again, with its
  *      idempotency key. The nodes execute it once.
  *   5. If nothing has changed, a linearizable read confirms that the methods have seen the newest state.
@@ -39,7 +39,7 @@ import { ObjectBatch, type QueuedObjectCall } from "./object-batch.ts";
 import type { ObjectData } from "./object-data.ts";
 import type { CallAnswer, MethodCall, ObjectHost } from "./object-host.ts";
 import { keyOfObject } from "./object-run.ts";
-import { ObjectTurn } from "./object-turn.ts";
+import { ObjectLock } from "./object-lock.ts";
 import { purgeStep } from "./purge.ts";
 import { shardFitProblem } from "./shard-fit.ts";
 
@@ -51,7 +51,7 @@ const triesMs = 10_000;
 const blockedMsMax = 120_000;
 /** Microtasks between an answer and the next call of the same caller. */
 const callerStepsMax = 20;
-/** After this many tries, the node waits for its turn. */
+/** After this many tries, the node waits for the object's lock. */
 const freeTriesMax = 2;
 /** A call that deletes its object removes rows in this many steps before it answers. A runner removes the rest. */
 const purgeStepsMax = 10;
@@ -62,7 +62,7 @@ export class ObjectCalls {
   readonly #host: ObjectHost;
   readonly #idle: () => void;
   readonly #waiting: QueuedObjectCall[] = [];
-  readonly #turn: ObjectTurn;
+  readonly #lock: ObjectLock;
   #isWorking = false;
   /** Number of the next calls that get a transaction of their own. */
   #alone = 0;
@@ -76,7 +76,7 @@ export class ObjectCalls {
     this.#host = host;
     this.#idle = idle;
     // No object has an empty id, so a program does not use this name for a lock of its own.
-    this.#turn = new ObjectTurn({ kv: host.kv, clock: host.clock, name: `${kind.name}//${id}` });
+    this.#lock = new ObjectLock({ kv: host.kv, clock: host.clock, name: `${kind.name}//${id}` });
   }
 
   call(call: MethodCall): Promise<CallAnswer> {
@@ -103,7 +103,7 @@ export class ObjectCalls {
 
   /** Whether this object has calls, or other nodes have changed it a moment ago. */
   get isNeeded(): boolean {
-    return this.#isWorking || this.#turn.isBusy;
+    return this.#isWorking || this.#lock.isBusy;
   }
 
   get #label(): string {
@@ -117,8 +117,8 @@ export class ObjectCalls {
       await Promise.resolve();
       while (this.#waiting.length > 0) {
         await this.#next();
-        if (this.#turn.isHeld) await this.#callersContinue();
-        await this.#turn.mayEnd(this.#waiting.length > 0);
+        if (this.#lock.isHeld) await this.#callersContinue();
+        await this.#lock.mayEnd(this.#waiting.length > 0);
       }
     } while (this.#waiting.length > 0);
     this.#isWorking = false;
@@ -142,8 +142,8 @@ export class ObjectCalls {
     let count = this.#alone > 0 ? 1 : Infinity;
     try {
       for (let tries = 1; clock.monotonicMs() < endMs(); tries++) {
-        if (tries > (this.#turn.isBusy ? 1 : freeTriesMax)) {
-          if (!(await this.#turnBegins(endMs() - clock.monotonicMs()))) continue;
+        if (tries > (this.#lock.isBusy ? 1 : freeTriesMax)) {
+          if (!(await this.#acquiresLock(endMs() - clock.monotonicMs()))) continue;
         }
         const earlyCount = this.#waiting.length;
         let batch = await this.#run(count);
@@ -197,13 +197,13 @@ export class ObjectCalls {
     return new KvError(code, detail, { status, outcome: "not_applied" });
   }
 
-  /** Resolves to false if the turn has not come in time. */
-  async #turnBegins(waitMs: number): Promise<boolean> {
+  /** Resolves to false if the lock was not free in time. */
+  async #acquiresLock(waitMs: number): Promise<boolean> {
     try {
-      await this.#turn.begin(waitMs, this.#runMs);
+      await this.#lock.begin(waitMs, this.#runMs);
     } catch (error) {
       if (KvError.is(error, "conflict")) return false;
-      // The calls may free space, and can succeed without a turn.
+      // The calls may free space, and can succeed without the lock.
       if (!lacksSpace(error)) throw error;
     }
     return true;
@@ -291,7 +291,7 @@ export class ObjectCalls {
     try {
       committed = await this.#host.kv
         .txn()
-        .when({ key, revision }, this.#turn.condition, ...conditions)
+        .when({ key, revision }, this.#lock.condition, ...conditions)
         .do(...operations)
         .commit();
     } catch (error) {

@@ -5,12 +5,12 @@ import type { CallContext } from "../values/call-context.ts";
 import type { PendingCall } from "./call-rows.ts";
 import type { AnyKind } from "./kind.ts";
 import type { ObjectData } from "./object-data.ts";
-import type { TurnOptions } from "./object-turn.ts";
+import type { ObjectLockOptions } from "./object-lock.ts";
 import type { purgeStep } from "./purge.ts";
 
 /** The node or the client that runs the methods. */
-export interface ObjectHost extends Pick<TurnOptions, "clock"> {
-  readonly kv: TurnOptions["kv"] & {
+export interface ObjectHost extends Pick<ObjectLockOptions, "clock"> {
+  readonly kv: ObjectLockOptions["kv"] & {
     get(key: string): Promise<{ readonly revision: number } | undefined>;
   } & Parameters<typeof purgeStep>[0];
   /** The data for the next methods of the object with this key. Rejects with a `KvError` if there is none. */

@@ -9,7 +9,7 @@
  *
  * A spare job may be the deadly one. So while it runs, the attempt of the first kind is *waived* (`jobs/attempt-count.ts`).
  *
- * A job waits for its turn in its queue (`jobs/parking.ts`). When the turn has come, the job is *called*: it becomes due again.
+ * A job waits for a *permit* in its queue (`jobs/parking.ts`). When it gets the permit, the job is *called*: it becomes due again.
  */
 
 import { afterQuietly } from "../values/time.ts";
@@ -21,7 +21,7 @@ export interface IsolatedAttempt {
   waive(isWaived: boolean): Promise<void>;
 }
 
-/** The turn of a called job is kept for this time, because another client may take the job. */
+/** The permit of a called job is kept for this time, because another client may take the job. */
 const calledMsMax = 5_000;
 const spareWaitMsMax = 10_000;
 
@@ -33,7 +33,7 @@ export class LastAttempts {
     shared: new Set<AbortController>(),
     spare: new Set<AbortController>(),
   };
-  /** Null unless a turn is kept for a called job. */
+  /** Null unless a permit is kept for a called job. */
   #cancelCall: (() => void) | null = null;
   /** Null unless a spare job has begun to wait. */
   #cancelLimit: (() => void) | null = null;
@@ -78,20 +78,20 @@ export class LastAttempts {
 
   /** The result aborts when the job is called. The caller aborts it if the job no longer waits. */
   wait(kind: AttemptKind): { readonly signal: AbortSignal; abort(): void } {
-    const turn = new AbortController();
-    this.#waiting[kind].add(turn);
-    turn.signal.addEventListener("abort", () => {
-      this.#waiting[kind].delete(turn);
+    const permit = new AbortController();
+    this.#waiting[kind].add(permit);
+    permit.signal.addEventListener("abort", () => {
+      this.#waiting[kind].delete(permit);
       if (kind === "alone") this.#callNext();
     });
     if (kind === "spare")
       this.#cancelLimit ??= afterQuietly(spareWaitMsMax, () => this.#callSpare());
-    return turn;
+    return permit;
   }
 
   #callSpare(): void {
     this.#isOverdue = true;
-    for (const turn of this.#waiting.spare) turn.abort();
+    for (const permit of this.#waiting.spare) permit.abort();
   }
 
   #callNext(): void {
@@ -101,7 +101,7 @@ export class LastAttempts {
       this.#cancelLimit?.();
       this.#cancelLimit = null;
       this.#isOverdue = false;
-      for (const turn of [...this.#waiting.shared, ...this.#waiting.spare]) turn.abort();
+      for (const permit of [...this.#waiting.shared, ...this.#waiting.spare]) permit.abort();
     } else if (this.#mayEnter("alone")) {
       this.#cancelCall = afterQuietly(calledMsMax, () => {
         this.#cancelCall = null;

@@ -10,8 +10,8 @@ export type Requests = Pick<RequestLoop, "ask" | "open" | "clusterId">;
 /** The way of requests to a keyspace or to one of its shards. */
 export interface RequestChannel {
   readonly requests: Requests;
-  /** Sends a request when few enough are under way (`turns.ts`). */
-  readonly turns: { readonly ask: (call: Call) => Promise<Reply> };
+  /** Sends a request when few enough are under way (`slots.ts`). */
+  readonly slots: { readonly ask: (call: Call) => Promise<Reply> };
 }
 
 /** A `GET`. With `isWaiting`, the node is told how long it may hold the request. */

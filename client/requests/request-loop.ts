@@ -6,23 +6,23 @@
  *   1. In each round, every node that can be asked gets the call, one after the other.
  *   2. The node that leads, or has answered last, comes first.
  *   3. An error that another node may not have (no leader, overloaded, stale …) leads to the next node.
- *   4. A node that stays silent loses its turn after its share of the time, or when it is sick and another node leads.
+ *   4. A node that stays silent is asked alone for its share of the time, its *head start*, or until it is sick and another node leads.
  *   5. After a pause, the next round begins, until the time limit of the call.
  *
  * A connection that was kept from an earlier request may have died without a sign. So if the last node of a round is silent,
  * it gets the request again on another connection after each quarter of the `timeout`, and the first result counts.
  *
- * With `eachNodeOnce` there is one round. A silent node then keeps its request when its turn is over, the
- * next node is asked as well, and the first result counts. So a frozen node costs one turn, and a slow node
+ * With `eachNodeOnce` there is one round. A silent node then keeps its request when its head start is over, the
+ * next node is asked as well, and the first result counts. So a frozen node costs one head start, and a slow node
  * still has all of the time.
  *
- * A list or a count may be slow on a healthy node. Its turn lasts while the node shows signs of life (`long-read.ts`).
+ * A list or a count may be slow on a healthy node. Its head start lasts while the node shows signs of life (`long-read.ts`).
  *
  * Other files of this folder do parts of this:
  *
  *   endpoints.ts       which addresses can be asked, and in which order
  *   discovery.ts       learns the members and the leader from the nodes, beside the calls
- *   sender.ts          gives a request its idempotency key, and lets it wait for its turn
+ *   sender.ts          gives a request its idempotency key, and lets it wait for a slot
  *   request-parts.ts   paths, queries and headers
  *   idempotency-key.ts makes keys, and says for how long they may be sent
  *   route.ts           what differs for the requests of a keyspace
@@ -81,7 +81,7 @@ const shareMsMin = 1_000;
 /** The minimum time for the answer to a write: a node without a leader holds a request for two seconds before it rejects it. */
 const writeShareMsMin = 2_500;
 /** Time limit of one try with `eachNodeOnce`. A healthy node answers most calls in a few milliseconds. */
-const turnMsMax = 1_000;
+const headStartMsMax = 1_000;
 /** An uncut call with at most this wait counts as a slow write, so that a dead connection is noticed as soon. */
 const shortWaitMsMax = 250;
 /** The maximum number of connections on which the last node of a round gets one call. */
@@ -115,7 +115,7 @@ interface Progress extends Effort {
 interface Round extends Progress {
   readonly asked: Set<string>;
   readonly running: ReadonlySet<Exchange>;
-  readonly turnMs: number;
+  readonly headStartMs: number;
 }
 
 interface OpenedStream {
@@ -276,7 +276,7 @@ export class RequestLoop {
     const isLong = isLongRead(call);
     const isParallel = (eachNodeOnce || isLong) && mayOverlap(call);
     const staleMs = Math.max(shareMsLeastOf(call), timeoutMs / connectionsTriedMax);
-    const turnMs = Math.min(turnMsMax, Math.ceil(timeoutMs / endpoints.count));
+    const headStartMs = Math.min(headStartMsMax, Math.ceil(timeoutMs / endpoints.count));
     const asked = new Set<string>();
     const running = new Set<Exchange>();
     const longest = new LongestHistory(call);
@@ -285,7 +285,7 @@ export class RequestLoop {
       for (let asksNext = true; ;) {
         const url = asksNext && !limit.isOver ? this.#next(asked) : undefined;
         if (url !== undefined && !misses.isTooLate(limit.leftMs)) {
-          newest = this.#send(url, call, { ...progress, asked, running, turnMs });
+          newest = this.#send(url, call, { ...progress, asked, running, headStartMs });
           running.add(newest);
           if (!eachNodeOnce && !isLong && !isHeld(call))
             this.#search?.attend(newest, mayMove(call), call.waitMs);
@@ -294,20 +294,20 @@ export class RequestLoop {
         const hasMore = endpoints.candidates().some((each) => !asked.has(each));
         const isDoubted: boolean =
           !hasMore && mayOverlap(call) && !isHeld(call) && newest.mayBeStale;
-        const silentMsMax = isLong ? turnMsMax : turnMs;
+        const silentMsMax = isLong ? headStartMsMax : headStartMs;
         const patienceMs = isDoubted ? staleMs : hasMore && isParallel ? silentMsMax : null;
-        // If there is a result already, a silent node has only one turn to give a better one.
+        // If there is a result already, a silent node has only `headStartMsMax` to give a better one.
         const hasResult = longest.reply !== null;
         const exchange = await (isLong && !hasResult
           ? firstEndedWhileAlive(running, patienceMs)
-          : firstEnded(running, hasResult ? turnMsMax : patienceMs));
+          : firstEnded(running, hasResult ? headStartMsMax : patienceMs));
         if (exchange === null) {
           asksNext = [...running].every(({ isAnswering }) => !isAnswering);
           if (hasResult && asksNext && !hasMore) break;
           // A write whose last try has no time for its answer would end with the outcome `unknown`.
           const hasTime = !limit.isOver && (!call.write || limit.leftMs >= writeShareMsMin);
           if (isDoubted && asksNext && running.has(newest) && hasTime) {
-            newest = this.#send(newest.url, call, { ...progress, asked, running, turnMs });
+            newest = this.#send(newest.url, call, { ...progress, asked, running, headStartMs });
             running.add(newest);
           }
           continue;
@@ -361,7 +361,7 @@ export class RequestLoop {
   }
 
   #send(url: string, call: Call, round: Round): Exchange {
-    const { limit, misses, eachNodeOnce, timeoutMs, asked, running, turnMs } = round;
+    const { limit, misses, eachNodeOnce, timeoutMs, asked, running, headStartMs } = round;
     const { endpoints, fetch, direct, longReadTimeoutMs } = this.#options;
     const left = Math.max(1, endpoints.countBeside(asked));
     const needsNewConnection = asked.has(url) || misses.wasSilent(url);
@@ -384,7 +384,7 @@ export class RequestLoop {
     const headers = misses.endedNode === null ? usual : { ...usual, ...resentHeaders };
     const request = { method, path, headers, body };
     const isOnce = !repeatable || call.isExclusive === true;
-    const connectMs = isOnce && left > 1 ? turnMs : undefined;
+    const connectMs = isOnce && left > 1 ? headStartMs : undefined;
     const shareMs = mayLeave ? times.shareMs + times.waitMs : Infinity;
     if (isLongRead(call)) {
       const isAlone = running.size === 0;
@@ -566,22 +566,22 @@ const pauseAfter = (round: number, signal: AbortSignal): Promise<void> => {
   return pause(pauseMs * (0.5 + Math.random() / 2), signal);
 };
 
-/** The first of them that has ended. Null if none ends within `turnMs`. */
+/** The first of them that has ended. Null if none ends within `headStartMs`. */
 async function firstEnded(
   running: ReadonlySet<Exchange>,
-  turnMs: number | null,
+  headStartMs: number | null,
 ): Promise<Exchange | null> {
   const [only] = running;
-  if (only !== undefined && running.size === 1 && turnMs === null) {
+  if (only !== undefined && running.size === 1 && headStartMs === null) {
     await only.ended;
     return only;
   }
   let cancel = (): void => {};
-  const turn = new Promise<null>((resolve) => {
-    if (turnMs !== null) cancel = after(turnMs, () => resolve(null));
+  const timeout = new Promise<null>((resolve) => {
+    if (headStartMs !== null) cancel = after(headStartMs, () => resolve(null));
   });
   const ends = [...running].map((exchange) => exchange.ended.then(() => exchange));
-  const first = await Promise.race([...ends, turn]);
+  const first = await Promise.race([...ends, timeout]);
   cancel();
   return first;
 }

@@ -1,4 +1,4 @@
-/** Turns the request of a feature into a call: it gets an idempotency key or the time limits of a read, and waits for its turn. */
+/** Turns the request of a feature into a call: it gets an idempotency key or the time limits of a read, and waits for a slot. */
 
 import { KvError } from "../values/error.ts";
 import type { RawRequest, Reply } from "./call.ts";
@@ -13,12 +13,12 @@ interface SenderOptions {
 }
 
 export class RequestSender {
-  readonly #turns: RequestChannel["turns"];
+  readonly #slots: RequestChannel["slots"];
   readonly #timeoutMs: number;
   readonly #idempotencyKeys: boolean;
 
-  constructor({ turns }: RequestChannel, options: SenderOptions) {
-    this.#turns = turns;
+  constructor({ slots }: RequestChannel, options: SenderOptions) {
+    this.#slots = slots;
     this.#timeoutMs = options.timeoutMs;
     this.#idempotencyKeys = options.idempotencyKeys;
   }
@@ -32,7 +32,7 @@ export class RequestSender {
     const isRead = request.method === "GET";
     checkRequest(request, isRead ? undefined : "not_applied");
     if (isRead) {
-      return this.#turns.ask({ ...request, write: false, repeatable: true, signal });
+      return this.#slots.ask({ ...request, write: false, repeatable: true, signal });
     }
     const needsKey = given === undefined && request.readsOnly !== true;
     const own = needsKey && this.#idempotencyKeys ? this.newKey(request) : undefined;
@@ -42,7 +42,7 @@ export class RequestSender {
     const repeatable = key !== undefined || request.readsOnly === true;
     const call = { ...request, headers, write: true, repeatable, signal };
     try {
-      return await this.#turns.ask(call);
+      return await this.#slots.ask(call);
     } catch (error) {
       // Without a key, a node gives larger results than it can remember under one.
       const isTooLarge = own !== undefined && request.path === "/v1/txn";

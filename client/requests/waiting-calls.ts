@@ -10,7 +10,7 @@ export interface WaitingCall<T> {
   readonly about: T;
   readonly sinceMs: number;
   /** Resolves after `begin`. Rejects if the call is not sent. */
-  readonly turn: Promise<void>;
+  readonly begun: Promise<void>;
   readonly begin: () => void;
   readonly reject: (error: KvError) => void;
 }
@@ -39,7 +39,7 @@ export class WaitingCalls<T> {
       if (signal) offAbort(signal, abort);
     };
     let settle: (error: KvError | null) => void = () => {};
-    const turn = new Promise<void>((resolve, reject) => {
+    const begun = new Promise<void>((resolve, reject) => {
       settle = (error) => {
         leave();
         if (error === null) resolve();
@@ -49,7 +49,7 @@ export class WaitingCalls<T> {
     const call = {
       about,
       sinceMs: performance.now(),
-      turn,
+      begun,
       begin: () => settle(null),
       reject: settle,
     };

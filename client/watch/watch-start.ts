@@ -50,22 +50,22 @@ export class WatchStarts {
   }
 
   /** Returns a channel whose writes wait for the marks of the pending watches. */
-  before({ requests, turns }: RequestChannel, onlyShard: OnlyShard): RequestChannel {
-    const inTurn =
-      (to: RequestChannel["turns"]): Requests["ask"] =>
+  before({ requests, slots }: RequestChannel, onlyShard: OnlyShard): RequestChannel {
+    const askThrough =
+      (to: RequestChannel["slots"]): Requests["ask"] =>
       (call) =>
         !call.write || this.#pending.size === 0
           ? to.ask(call)
           : this.#marked(call, onlyShard).then(() => to.ask(call));
     return {
       requests: {
-        ask: inTurn(requests),
+        ask: askThrough(requests),
         open: (call, how) => requests.open(call, how),
         get clusterId() {
           return requests.clusterId;
         },
       },
-      turns: { ask: inTurn(turns) },
+      slots: { ask: askThrough(slots) },
     };
   }
 

@@ -1,8 +1,8 @@
 /**
  * Jobs in an export and an import. The key of a job has the time at which it is due (`server/state/commands/job-rows.ts`). That
  * is the time of the log, which differs between clusters, because it stands still while all nodes are down. So an export
- * adds the time that remains, and an import makes a new key of it, with the same lane and turn. Dates and schedules have wall times, which
- * stay unchanged.
+ * adds the time that remains, and an import makes a new key of it, with the same lane and ordinal. Dates and schedules have wall times,
+ * which stay unchanged.
  */
 
 import { shardKeyOfPrefix, type ShardLayout } from "../../client/wire/shard-key.ts";
@@ -138,7 +138,7 @@ export class JobWriter implements Batches {
   #held: HeldJob[] = [];
   /** The keys of the values of the jobs whose ids are taken. An export has a value after the state of its job. */
   readonly #keptValueKeys = new Set<string>();
-  /** The time of the exported log, by queue. An export of 1.1.0 tells it only with the jobs that have no turn. */
+  /** The time of the exported log, by queue. An export of 1.1.0 tells it only with the jobs that have no ordinal. */
   readonly #sourceTimesMs = new Map<string, number>();
   /** The line about which the cluster is being asked. An import that fails then continues with it. */
   #checkedLine: number | null = null;
@@ -224,10 +224,10 @@ export class JobWriter implements Batches {
       }
       ids.add(job.id);
       const dueMs = Math.max(0, Math.min(dueMsMax, await this.#dueMsOf(job, wallMs)));
-      // A job that had its turn in the source must wait again if its group has jobs here. It precedes the other imported jobs.
+      // A job that was queued in the source must wait again if its group has jobs here. It precedes the other imported jobs.
       const lane = laneOfState(job.entry.value);
       const waits = lane !== null && lane !== job.lane && groupLanes.has(lane);
-      const place = waits ? { lane, dueMs: 0, turn: at } : { dueMs };
+      const place = waits ? { lane, dueMs: 0, ordinal: at } : { dueMs };
       const key = dueKey(job.queue, tokenOf({ ...job, ...place }));
       const hasReceipt = job.lane !== scheduleLane && hasJobState(job.entry);
       if (hasReceipt) await this.#jobs.add(job.queue, { ...job.entry, key }, tokenOf(job));
@@ -250,15 +250,15 @@ export class JobWriter implements Batches {
     ];
   }
 
-  async #dueMsOf({ queue, lane, dueMs, turn, entry }: HeldJob, wallMs: number): Promise<number> {
+  async #dueMsOf({ queue, lane, dueMs, ordinal, entry }: HeldJob, wallMs: number): Promise<number> {
     if (isWallLane(lane)) return dueMs;
     const timeMs = await this.#clock.timeMs(queue);
     if (timeMs !== null && entry.dueInMs !== undefined) return timeMs + entry.dueInMs;
     const sourceMs = this.#sourceTimesMs.get(queue);
-    if (timeMs !== null && sourceMs !== undefined && turn > 0) return timeMs + dueMs - sourceMs;
+    if (timeMs !== null && sourceMs !== undefined && ordinal > 0) return timeMs + dueMs - sourceMs;
     // An older export does not say what remains. The wall clock is the best guess for the time of its cluster.
     const seemsDue = timeMs !== null && dueMs <= wallMs;
-    if (!seemsDue || turn > 0) this.#counts.untimed++;
+    if (!seemsDue || ordinal > 0) this.#counts.untimed++;
     return seemsDue ? Math.min(dueMs, timeMs) : dueMs;
   }
 }

@@ -389,8 +389,8 @@ export class Following implements StandbyPort {
    */
   async #find(addresses: readonly string[]): Promise<FormedSource | null> {
     const told = new Set<string>();
-    for (let turn = 0; this.#isActive; turn++) {
-      const info = await this.#source.info(addresses[turn % addresses.length] ?? "");
+    for (let nth = 0; this.#isActive; nth++) {
+      const info = await this.#source.info(addresses[nth % addresses.length] ?? "");
       if (!("detail" in info)) return info;
       if (info.isSelf) throw new StartError(`${info.detail}; name another cluster in --follow`);
       if (!told.has(info.detail)) this.#options.log.warn(`${info.detail}; waiting for the source`);

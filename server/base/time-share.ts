@@ -25,7 +25,7 @@ export class TimeShare {
     this.#share = share;
   }
 
-  /** A step must wait for its turn. */
+  /** A step must wait. */
   get isSpent(): boolean {
     return this.#waiting.length > 0 || this.#pauseMs > pauseMsMin;
   }

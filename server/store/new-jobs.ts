@@ -28,7 +28,7 @@ interface RandomBytes {
 const runBytes = 6;
 const countDigits = 8;
 
-/** Makes ids. They rise, so the jobs that one node adds in the same millisecond need no turns. */
+/** Makes ids. They rise, so the jobs that one node adds in the same millisecond need no ordinals. */
 export class JobIds {
   /** Different for each start of a node, so that ids are unique. */
   #run: string;
@@ -102,7 +102,7 @@ export function firstStateOf({ retryMs, keysIfFailed, options }: NewJob): JobSta
 const plainState = jobStateBytes({ attempt: 0, retryMs: retryMsDefault });
 
 /** The operation that adds a job after all earlier jobs with its priority and its time, unless its id is taken. */
-export function putJobInTurn(queue: string, token: string, job: NewJob): PutJobOperation {
+export function putJobInOrder(queue: string, token: string, job: NewJob): PutJobOperation {
   const { value, contentType } = job;
   const isPlain = job.retryMs === retryMsDefault && job.keysIfFailed.length === 0 && !job.options;
   const state = isPlain ? plainState : jobStateBytes(firstStateOf(job));

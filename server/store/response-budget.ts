@@ -148,7 +148,7 @@ export class ResponseBudget {
   readonly #waiting = new Set<() => void>();
   /** Reads of unknown size that wait for the next turn. */
   readonly #postponed: (() => void)[] = [];
-  #isTurnOfNewest = false;
+  #isNewestNext = false;
   #isTurnScheduled = false;
   #isSweepScheduled = false;
 
@@ -393,8 +393,8 @@ export class ResponseBudget {
     const endBytes = this.#turnBytes + turnBytesMax;
     while (this.#postponed.length > 0 && this.#turnBytes < endBytes) {
       // The newest and the oldest take turns, so that a small read does not wait for a whole burst of large ones.
-      this.#isTurnOfNewest = !this.#isTurnOfNewest;
-      (this.#isTurnOfNewest ? this.#postponed.pop() : this.#postponed.shift())?.();
+      this.#isNewestNext = !this.#isNewestNext;
+      (this.#isNewestNext ? this.#postponed.pop() : this.#postponed.shift())?.();
     }
     this.#earlierBytes = this.#turnBytes;
   }

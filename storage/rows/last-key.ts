@@ -1,5 +1,5 @@
 /**
- * Remembers the last key of one range. Each new job asks for the last job of its millisecond (`server/state/jobs/job-turn.ts`).
+ * Remembers the last key of one range. Each new job asks for the last job of its millisecond (`server/state/jobs/job-ordinals.ts`).
  * Without this cache, each job would query the table, and sort the changed rows.
  */
 

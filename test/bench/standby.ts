@@ -177,13 +177,13 @@ async function latency(): Promise<void> {
   const leader = await source.leader();
   await load(leader, evenly(10, 1_000));
   const found: Record<"with" | "without", number[]> = { with: [], without: [] };
-  // Both in short turns, because other programs on the machine disturb for a while.
-  const turns = 20;
-  for (let turn = 0; turn < 2 * turns; turn++) {
-    const how = turn % 2 === 0 ? "without" : "with";
+  // Both in short cycles, because other programs on the machine disturb for a while.
+  const cycles = 20;
+  for (let cycle = 0; cycle < 2 * cycles; cycle++) {
+    const how = cycle % 2 === 0 ? "without" : "with";
     const ended = new AbortController();
     if (how === "with") await readEntries(leader, ended.signal);
-    found[how].push(...(await load(leader, evenly(seconds / turns, 1_000))));
+    found[how].push(...(await load(leader, evenly(seconds / cycles, 1_000))));
     ended.abort();
   }
   const at = (how: keyof typeof found, share: number): number =>
@@ -237,8 +237,8 @@ async function hang(): Promise<void> {
   await caughtUp(standby, source);
   standby.nodes[0]?.process.kill("SIGSTOP");
   let most = 0;
-  const [turns, puts, valueBytes] = [20, 1_000, 10_000];
-  for (let turn = 0; turn < turns; turn++) {
+  const [cycles, puts, valueBytes] = [20, 1_000, 10_000];
+  for (let cycle = 0; cycle < cycles; cycle++) {
     await load(leader, { puts, perSecond: null, valueBytes });
     const metrics = await (await fetch(`${urlOf(leader)}/metrics`)).text();
     most = Math.max(most, Number(/^kv_log_bytes (\d+)/m.exec(metrics)?.[1] ?? Infinity));
@@ -247,7 +247,7 @@ async function hang(): Promise<void> {
     readonly followers: readonly { readonly lagEntries: number }[];
   };
   console.log(
-    `hang: ${shown(turns * puts * valueBytes)} written, ${followers[0]?.lagEntries ?? 0} entries not sent, ` +
+    `hang: ${shown(cycles * puts * valueBytes)} written, ${followers[0]?.lagEntries ?? 0} entries not sent, ` +
       `log at most ${shown(most)} (goal: ${shown((9 / 8) * limitBytes)}, the limit for members and one segment)`,
   );
   source.end();

@@ -152,8 +152,8 @@ test("without a leader, writes of one key do not each take the time of a call", 
   const errors = await Promise.all(Array.from({ length: 500 }, () => kvErrorOf(kv.put("k", "v"))));
   assert.ok(asked.length <= 4, `${asked.length} requests`);
   assert.is(errors.at(-1)?.outcome, "not_applied");
-  const refusing = fakeClient((_, turn) =>
-    turn === 1 ? problem(412, "condition_failed") : written(1),
+  const refusing = fakeClient((_, nth) =>
+    nth === 1 ? problem(412, "condition_failed") : written(1),
   );
   const [refused, next] = [kvErrorOf(refusing.kv.put("k", "1")), refusing.kv.put("k", "2")];
   assert.equal([(await refused).code, await next], ["condition_failed", { revision: 1 }]);

@@ -23,7 +23,7 @@ const nodeOf = (clusterId: string, nodeId: number, more: Partial<FakeNode> = {})
 
 /** Writes for so long that the client has asked for all that it asks for beside requests. */
 async function use(kv: Client): Promise<void> {
-  for (let turn = 0; turn < 4; turn++) {
+  for (let nth = 0; nth < 4; nth++) {
     await kv.put("k", "v");
     await pauseFor(1_000);
   }

@@ -10,8 +10,8 @@ const answered = (headers: Record<string, string>): Response =>
   });
 
 test("the write that made the key, and the time that is left", async () => {
-  const { kv } = fakeClient((_, turn) =>
-    answered(turn === 1 ? { "X-KV-Create-Revision": "3", "X-TTL": "29.5" } : {}),
+  const { kv } = fakeClient((_, nth) =>
+    answered(nth === 1 ? { "X-KV-Create-Revision": "3", "X-TTL": "29.5" } : {}),
   );
   const { revision, createRevision, ttlMs, contentType } = (await kv.get("k")) ?? {};
   assert.equal([revision, createRevision, ttlMs, contentType], [7, 3, 29_500, "text/plain"]);

@@ -17,7 +17,7 @@ export interface FakeRequest {
 
 export type Handler = (
   asked: FakeRequest,
-  turn: number,
+  nth: number,
   init?: RequestInit,
 ) => Response | Promise<Response> | "refused";
 

@@ -15,7 +15,7 @@ const redirect = marked({ digest: "NEXT_REDIRECT;replace;/login;307;" });
 
 /** Its first requests fail with these errors. */
 const failingWith = (...errors: readonly Error[]) =>
-  fakeClient((_, turn) => (turn > errors.length ? written(7) : Promise.reject(errors[turn - 1])));
+  fakeClient((_, nth) => (nth > errors.length ? written(7) : Promise.reject(errors[nth - 1])));
 
 test("the signal by which Next.js marks a page as dynamic ends a call unchanged", async () => {
   const calls: ((kv: Client) => Promise<unknown>)[] = [

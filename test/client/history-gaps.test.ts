@@ -24,7 +24,7 @@ const knowing: Handler = ({ path }) => {
 };
 
 const clientOf = (one: Handler, two: Handler, options: ConnectOptions = {}) =>
-  fakeClient((asked, turn) => (asked.origin === "http://one:1" ? one : two)(asked, turn), options);
+  fakeClient((asked, nth) => (asked.origin === "http://one:1" ? one : two)(asked, nth), options);
 
 const at = { revision: 7 };
 const reads: Record<string, (kv: Client) => Promise<unknown>> = {
@@ -68,16 +68,12 @@ for (const [name, read] of Object.entries(reads)) {
 }
 
 test("a node that is busy is asked again, because it may have the history", async () => {
-  const { kv } = clientOf(compacted(9), (asked, turn) =>
-    turn < 3 ? busy() : knowing(asked, turn),
-  );
+  const { kv } = clientOf(compacted(9), (asked, nth) => (nth < 3 ? busy() : knowing(asked, nth)));
   assert.is((await kv.get("k", at))?.text(), "old");
 });
 
 test("a node that is down is asked again, because it may have the history", async () => {
-  const { kv } = clientOf(compacted(9), (asked, turn) =>
-    turn < 3 ? down() : knowing(asked, turn),
-  );
+  const { kv } = clientOf(compacted(9), (asked, nth) => (nth < 3 ? down() : knowing(asked, nth)));
   assert.is((await kv.get("k", at))?.text(), "old");
 });
 
@@ -97,7 +93,7 @@ test("a node that was down before the read is waited for", async () => {
 });
 
 test("if a node stays down or silent, the read fails with `compacted` at its time-out", async () => {
-  const stopping: Handler = (_, turn) => (turn < 3 ? busy() : down());
+  const stopping: Handler = (_, nth) => (nth < 3 ? busy() : down());
   for (const second of [down, frozen, stopping]) {
     const { kv } = clientOf(compacted(9), second, { timeout: 120 });
     const startMs = performance.now();

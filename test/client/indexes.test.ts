@@ -87,9 +87,9 @@ story("an index of objects has the states of all versions, and no rows", async (
 });
 
 test("a listing passes empty pages, and has a cursor only at its end", async () => {
-  const { kv, asked } = fakeClient((_, turn) => {
-    const rows = turn === 2 ? [] : [{ key: `player/${turn}`, revision: 1 }];
-    return Response.json({ rows, revision: 1, cursor: `c${turn}` });
+  const { kv, asked } = fakeClient((_, nth) => {
+    const rows = nth === 2 ? [] : [{ key: `player/${nth}`, revision: 1 }];
+    return Response.json({ rows, revision: 1, cursor: `c${nth}` });
   });
   const page = rankingOf(kv).keys({ limit: 2, cursor: "c0" });
   assert.equal([await allOf(page), page.cursor], [["1", "3"], "c3"]);
@@ -240,13 +240,13 @@ test("`deleteRange` names `deleteMatches` if it gets the query of an index", asy
 });
 
 /** Each query finds another row. A `get` finds its key at the revision `found`. */
-function expiringIndex(rowAt: (turn: number) => { ttlMs?: number; found?: number }) {
-  let turn = -1;
+function expiringIndex(rowAt: (nth: number) => { ttlMs?: number; found?: number }) {
+  let nth = -1;
   const { kv, asked } = fakeClient(async ({ path }) => {
     await new Promise((resolve) => setTimeout(resolve, 100));
     const isQuery = path.includes("/indexes/");
-    const { ttlMs, found } = rowAt(isQuery ? ++turn : turn);
-    const rows = [{ key: `player/${turn}`, value: "{}", revision: 1, ttlMs }];
+    const { ttlMs, found } = rowAt(isQuery ? ++nth : nth);
+    const rows = [{ key: `player/${nth}`, value: "{}", revision: 1, ttlMs }];
     if (isQuery) return Response.json({ rows, revision: 1 });
     if (found === undefined) return problem(404, "not_found");
     return new Response("{}", { headers: { etag: `"${found}"`, "x-kv-revision": `${found}` } });
@@ -263,7 +263,7 @@ test("`first` confirms a key that has a deadline", async () => {
     [{ ttlMs: 1, found: 2 }, "1", 3],
     [{ ttlMs: 500 }, "1", 3],
   ] as const) {
-    const { index, asked } = expiringIndex((turn) => (turn === 0 ? row : {}));
+    const { index, asked } = expiringIndex((nth) => (nth === 0 ? row : {}));
     assert.is((await index.first({ level: "lease" }))?.key, key);
     assert.is(asked.filter(({ path }) => path.includes("level=lease")).length, requests);
   }

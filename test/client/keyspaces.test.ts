@@ -128,9 +128,9 @@ test("a rejection for overload names no keyspace, and is not taken for a missing
 });
 
 test("the retry of a write does not reach a new keyspace of the same name, and a new call does", async () => {
-  const { kv, asked } = fakeClient((request, turn) => {
-    if (turn === 1) return of(1, written(7));
-    if (turn === 2) throw new TypeError("the connection broke");
+  const { kv, asked } = fakeClient((request, nth) => {
+    if (nth === 1) return of(1, written(7));
+    if (nth === 2) throw new TypeError("the connection broke");
     return guarded(2, request, () => written(9));
   });
   const mail = kv.keyspace("mail");
@@ -142,11 +142,11 @@ test("the retry of a write does not reach a new keyspace of the same name, and a
 });
 
 test("a new write names the id of its own first answer, and not that of an earlier call", async () => {
-  const { kv, asked } = fakeClient((request, turn) => {
-    if (turn === 1) return of(1, written(7));
-    if (turn === 2) return "refused";
+  const { kv, asked } = fakeClient((request, nth) => {
+    if (nth === 1) return of(1, written(7));
+    if (nth === 2) return "refused";
     const busy = (): Response => problem(504, "timeout", { outcome: "unknown" });
-    return guarded(2, request, turn === 3 ? busy : () => written(9));
+    return guarded(2, request, nth === 3 ? busy : () => written(9));
   });
   await kv.keyspace("mail").put("a", "1");
   assert.equal(await kv.keyspace("mail").put("a", "2"), { revision: 9 });
@@ -155,7 +155,7 @@ test("a new write names the id of its own first answer, and not that of an earli
 
 test("a watch does not continue in a new keyspace of the same name", async () => {
   const change = { type: "put", key: "a", value: "1", revision: 7, last: true };
-  const { kv } = fakeClient((request, turn) => guarded(turn, request, () => lines(change)));
+  const { kv } = fakeClient((request, nth) => guarded(nth, request, () => lines(change)));
   const changes = kv.keyspace("mail").watch({ key: "a" });
   assert.is((await changes.next()).value?.revision, 7);
   assert.is((await kvErrorOf(changes.next())).code, "no_keyspace");
@@ -164,8 +164,8 @@ test("a watch does not continue in a new keyspace of the same name", async () =>
 test("a mirror reports that its keyspace is gone, and then copies the new one", async () => {
   const listing = (id: number): Response =>
     Response.json({ revision: id, rows: [{ key: `of/${id}`, value: "", revision: id }] });
-  const { kv } = fakeClient((request, turn) => {
-    const id = turn === 1 ? 1 : 2;
+  const { kv } = fakeClient((request, nth) => {
+    const id = nth === 1 ? 1 : 2;
     return guarded(id, request, () => (request.path.includes("/v1/kv") ? listing(id) : lines()));
   });
   const codes: string[] = [];
@@ -181,7 +181,7 @@ test("a lease and a lock are lost with their keyspace", async () => {
   const takers = [(kv: Client) => kv.lease(options.ttl), (kv: Client) => kv.lock("a", options)];
   const losses = takers.map(async (take) => {
     const granted = (): Response => Response.json({ id: 5, lease: 5, token: 5 });
-    const { kv } = fakeClient((request, turn) => guarded(Math.min(turn, 2), request, granted));
+    const { kv } = fakeClient((request, nth) => guarded(Math.min(nth, 2), request, granted));
     const held = await take(kv.keyspace("mail"));
     const deadline = setTimeout(() => kv.close(), 5_000);
     await new Promise((resolve) => held.signal.addEventListener("abort", resolve));

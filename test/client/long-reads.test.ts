@@ -31,8 +31,8 @@ async function countWith(handler: Handler, options: ConnectOptions = {}) {
 
 const alive =
   (read: Handler): Handler =>
-  (request, turn, init) =>
-    request.path === "/readyz" ? new Response("ready") : read(request, turn, init);
+  (request, nth, init) =>
+    request.path === "/readyz" ? new Response("ready") : read(request, nth, init);
 
 for (const eachNodeOnce of [false, true]) {
   const how = eachNodeOnce ? "with `eachNodeOnce`" : "by default";
@@ -67,13 +67,13 @@ for (const eachNodeOnce of [false, true]) {
 }
 
 test("a read succeeds if only its connection has died", async () => {
-  const { result } = await countWith(alive((_, turn) => (turn === 1 ? never : counted(7))));
+  const { result } = await countWith(alive((_, nth) => (nth === 1 ? never : counted(7))));
   assert.is(result, 7);
 });
 
 test("if all idle connections have died, the second request of a read takes a new one", async () => {
   const { result, ms } = await countWith(
-    alive((_request, _turn, init = {}) => ("needsNewConnection" in init ? counted(7) : never)),
+    alive((_request, _nth, init = {}) => ("needsNewConnection" in init ? counted(7) : never)),
   );
   assert.is(result, 7);
   assert.ok(ms <= 11_000, `${ms} ms`);

@@ -11,7 +11,7 @@ simulateTimeInEachTest();
 test("each request is told with its node, its route and its end", async () => {
   const events: RequestEvent[] = [];
   const { kv } = fakeClient(
-    (_, turn) => (turn === 1 ? "refused" : turn === 2 ? problem(503, "no_leader") : written(7)),
+    (_, nth) => (nth === 1 ? "refused" : nth === 2 ? problem(503, "no_leader") : written(7)),
     { onRequest: (event) => events.push(event), discover: false },
   );
   await kv.put("a/b", "v");

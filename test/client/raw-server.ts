@@ -21,10 +21,10 @@ export class RawServer {
   /** How often bytes have arrived. */
   reads = 0;
   readonly #sockets = new Set<Socket>();
-  readonly #answer: (request: ServedRequest, turn: number) => RawAnswer;
+  readonly #answer: (request: ServedRequest, nth: number) => RawAnswer;
   readonly #server = createServer((socket) => this.#serve(socket));
 
-  constructor(answer: (request: ServedRequest, turn: number) => RawAnswer) {
+  constructor(answer: (request: ServedRequest, nth: number) => RawAnswer) {
     this.#answer = answer;
   }
 

@@ -134,7 +134,7 @@ test("errors about a part of a transaction use the words of the caller", async (
 });
 
 test("a value that its reader cannot read says why", async () => {
-  const { kv } = fakeClient((_, turn) => (turn === 1 ? plain("{") : plain("\xff")));
+  const { kv } = fakeClient((_, nth) => (nth === 1 ? plain("{") : plain("\xff")));
   const isCause = (cause: unknown): boolean => cause instanceof SyntaxError;
   const typed = await kvErrorOf(kv.typed(json<unknown>()).get("k"));
   assert.equal([typed.code, isCause(typed.cause)], ["undecodable", true]);

@@ -24,7 +24,7 @@ const isCall = ({ method }: FakeRequest): boolean => method === "POST";
 const isFirst = ({ origin }: FakeRequest): boolean => origin === "http://one:1";
 
 test("a node without the code is passed over, and the next one gets the same request", async () => {
-  const { kv, asked } = fakeClient((_, turn) => (turn === 1 ? noKind() : result("5")));
+  const { kv, asked } = fakeClient((_, nth) => (nth === 1 ? noKind() : result("5")));
   const list = [1];
   const added = visits(kv, "a b?%").add(list, undefined);
   list.push(2);
@@ -41,8 +41,8 @@ test("a node without the code is passed over, and the next one gets the same req
 
 test("if no node has the method, each is asked once, and a node with the kind explains it", async () => {
   const noMethod = { field: "method", detail: "it has get" };
-  const { kv, asked } = fakeClient((_, turn) =>
-    turn === 1 ? problem(404, "not_found", noMethod) : noKind(),
+  const { kv, asked } = fakeClient((_, nth) =>
+    nth === 1 ? problem(404, "not_found", noMethod) : noKind(),
   );
   const { code, outcome, message } = await kvErrorOf(visits(kv).add());
   assert.equal(
@@ -52,8 +52,8 @@ test("if no node has the method, each is asked once, and a node with the kind ex
 });
 
 test("a call waits for the only node with the code, and says that it is unreachable", async () => {
-  const back = fakeClient((asked, turn) =>
-    isFirst(asked) ? noKind() : turn < 5 ? "refused" : result("1"),
+  const back = fakeClient((asked, nth) =>
+    isFirst(asked) ? noKind() : nth < 5 ? "refused" : result("1"),
   );
   assert.is(await visits(back.kv).add(), 1);
   const away = fakeClient((asked) => (isFirst(asked) ? noKind() : "refused"), { timeout: 400 });
@@ -92,7 +92,7 @@ for (const [status, code, outcome] of [
 test("the only node that accepts the arguments is asked again if it was silent", async () => {
   const never = new Promise<Response>(() => {});
   const { kv } = fakeClient(
-    (each, turn) => (!isFirst(each) ? tooMany() : turn === 1 ? never : result("1")),
+    (each, nth) => (!isFirst(each) ? tooMany() : nth === 1 ? never : result("1")),
     { timeout: 10_000 },
   );
   assert.is(await visits(kv).add(1, "memo"), 1);
@@ -116,8 +116,8 @@ test("wrong arguments are reported at once if the other node is down, also behin
 
 test("wrong arguments are reported if the time ends while another node is asked again", async () => {
   const never = new Promise<Response>(() => {});
-  const { kv } = fakeClient((each, turn) =>
-    !isFirst(each) ? tooMany() : turn === 1 ? inDoubt() : never,
+  const { kv } = fakeClient((each, nth) =>
+    !isFirst(each) ? tooMany() : nth === 1 ? inDoubt() : never,
   );
   const { code, outcome } = await kvErrorOf(visits(kv).add(1, "memo"));
   assert.equal([code, outcome], ["bad_request", "unknown"]);
@@ -125,7 +125,7 @@ test("wrong arguments are reported if the time ends while another node is asked 
 
 test("after a try in doubt, only a refusal tells the outcome", async () => {
   const after = (answer: () => Response) =>
-    visits(fakeClient((_, turn) => (turn === 1 ? inDoubt() : answer())).kv).add();
+    visits(fakeClient((_, nth) => (nth === 1 ? inDoubt() : answer())).kv).add();
   for (const answer of [noKind, () => problem(400, "bad_request", { outcome: "not_applied" })]) {
     assert.is((await kvErrorOf(after(answer))).outcome, "unknown");
   }
@@ -192,9 +192,9 @@ test("a stub that is awaited or printed sends nothing", async () => {
 
 test("after a closed connection, a call waits for that node, and its retry is marked", async () => {
   const { kv, asked } = fakeClient(
-    ({ path }, turn) => {
-      if (turn === 1) throw new TypeError("fetch failed", { cause: new Error("ECONNRESET") });
-      return path === "/readyz" && turn === 2 ? "refused" : result("5");
+    ({ path }, nth) => {
+      if (nth === 1) throw new TypeError("fetch failed", { cause: new Error("ECONNRESET") });
+      return path === "/readyz" && nth === 2 ? "refused" : result("5");
     },
     { timeout: "60s" },
   );

@@ -26,14 +26,14 @@ test("a write that surely was not done is sent to another node at once", async (
     () => problem(503, "no_leader", { outcome: "not_applied" }),
     () => problem(429, "overloaded", { outcome: "not_applied" }),
   ]) {
-    const { kv, asked } = fakeClient((_, turn) => (turn === 1 ? refusal() : written(7)));
+    const { kv, asked } = fakeClient((_, nth) => (nth === 1 ? refusal() : written(7)));
     assert.equal(await kv.put("k", "v"), { revision: 7 });
     assert.is(new Set(asked.map(({ origin }) => origin)).size, 2);
   }
 });
 
 test("a write is sent again under the idempotency key that it had", async () => {
-  const lost = fakeClient((_, turn) => (turn === 1 ? broken() : written(7)));
+  const lost = fakeClient((_, nth) => (nth === 1 ? broken() : written(7)));
   assert.equal(await lost.kv.put("k", "v"), { revision: 7 });
   const keys = lost.asked.map(({ headers }) => headers.get("idempotency-key"));
   assert.is(keys.length, 2);
@@ -41,7 +41,7 @@ test("a write is sent again under the idempotency key that it had", async () => 
   assert.match(keys[0] ?? "", /^kv-10m-[0-9a-f]{32}~kvt$/);
   await lost.kv.put("k", "v");
   assert.is.not(lost.asked[2]?.headers.get("idempotency-key"), keys[0]);
-  const own = fakeClient((_, turn) => (turn === 1 ? broken() : written(7)), {
+  const own = fakeClient((_, nth) => (nth === 1 ? broken() : written(7)), {
     idempotencyKeys: false,
   });
   await own.kv.put("k", "v", { idempotencyKey: "mine" });
@@ -63,7 +63,7 @@ test("a write is not sent again after a suspension that its key may not have out
     suspension = suspendMachine(7 * 60_000);
     return broken();
   };
-  const { kv, asked } = fakeClient((_, turn) => (turn === 1 ? suspended() : written(7)));
+  const { kv, asked } = fakeClient((_, nth) => (nth === 1 ? suspended() : written(7)));
   try {
     assert.is((await kvErrorOf(kv.put("k", "v"))).outcome, "unknown");
     assert.is(asked.length, 1);
@@ -81,7 +81,7 @@ test("a write that was applied before and has lost its result says so, with its 
 
 test("once a try was perhaps done, no later refusal makes the outcome certain", async () => {
   const refuse = () => problem(503, "no_leader", { outcome: "not_applied" });
-  const { kv } = fakeClient((_, turn) => (turn === 1 ? broken() : refuse()), {
+  const { kv } = fakeClient((_, nth) => (nth === 1 ? broken() : refuse()), {
     timeout: 300,
   });
   const error = await kvErrorOf(kv.put("k", "v"));
@@ -89,7 +89,7 @@ test("once a try was perhaps done, no later refusal makes the outcome certain", 
 });
 
 test("a read is sent again whatever became of it, and a refusal is final", async () => {
-  const { kv } = fakeClient((_, turn) => (turn < 4 ? broken() : written(7)));
+  const { kv } = fakeClient((_, nth) => (nth < 4 ? broken() : written(7)));
   assert.is((await kv.get("k"))?.revision, 7);
   const refused = fakeClient(() => problem(400, "bad_request", { field: "level" }));
   const error = await kvErrorOf(refused.kv.get("k"));

@@ -20,8 +20,8 @@ const crossing = (): Response => problem(400, "cross_shard", { outcome: "not_app
 
 /** The answers of `handler` come from a keyspace with three shards, unless they name another one. */
 function shardedClient(handler: Handler, options = {}): ReturnType<typeof fakeClient> {
-  const sharded: Handler = async (request, turn) => {
-    const answer = (await handler(request, turn)) as Response;
+  const sharded: Handler = async (request, nth) => {
+    const answer = (await handler(request, nth)) as Response;
     if (answer.headers.has("X-KV-Keyspace")) return answer;
     answer.headers.set("X-KV-Keyspace", "1");
     answer.headers.set("X-KV-Shards", "3; depth=2");
@@ -143,7 +143,7 @@ test("a watch over shards sees each change once, also if it breaks within a revi
     [put("d", at(0, 4)), put("c", at(1, 4), false), put("e", at(1, 4))],
     [progress(at(0, 9), at(1, 4), at(2, 5)), put("f", at(2, 6))],
   ];
-  const { kv, asked } = shardedClient((_, turn) => lines(...(connections[turn - 1] ?? [])));
+  const { kv, asked } = shardedClient((_, nth) => lines(...(connections[nth - 1] ?? [])));
   const seen: string[] = [];
   let place: readonly number[] = [];
   for await (const { key, revisions } of kv.typed(text).watch()) {
@@ -240,10 +240,10 @@ test("an error has the keys and the shard that the node names", async () => {
 
 test("values count once if their first request had no result, and its answer told the shards", async () => {
   const idempotencyKeys = new Set<string | null>();
-  const { kv } = shardedClient(({ path, headers }, turn) => {
+  const { kv } = shardedClient(({ path, headers }, nth) => {
     if (path.includes("/shards/0/")) return crossing();
     idempotencyKeys.add(headers.get("Idempotency-Key"));
-    return turn === 1 ? problem(500, "internal", { outcome: "unknown" }) : written(7);
+    return nth === 1 ? problem(500, "internal", { outcome: "unknown" }) : written(7);
   });
   kv.series.count(keyOn(2));
   assert.is((await kvErrorOf(kv.series.flush())).outcome, "unknown");

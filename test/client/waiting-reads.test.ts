@@ -21,7 +21,7 @@ function timeIn(
 
 test("a read that waits gives the row, undefined where it is gone, null where nothing came", async () => {
   const answers = [written(7), problem(404, "not_found")];
-  const { kv, asked } = fakeClient((_, turn) => answers[turn - 1] ?? unchanged());
+  const { kv, asked } = fakeClient((_, nth) => answers[nth - 1] ?? unchanged());
   const asks = { wait: "30s", after: 3 };
   assert.is((await kv.get("k", asks))?.revision, 7);
   assert.is(await kv.get("k", asks), undefined);
@@ -34,7 +34,7 @@ test("a read that waits gives the row, undefined where it is gone, null where no
 test("a wait that is longer than a request may take goes on where the last request ended", async () => {
   const still = (revision: number): Response =>
     new Response(null, { status: 304, headers: { "X-KV-Revision": String(revision) } });
-  const { kv, asked } = fakeClient((_, turn) => (turn < 3 ? still(turn + 4) : written(9)));
+  const { kv, asked } = fakeClient((_, nth) => (nth < 3 ? still(nth + 4) : written(9)));
   assert.is((await kv.get("k", { wait: "15s" }))?.revision, 9);
   const last = fakeClient(() => still(5));
   assert.is(await last.kv.get("k", { wait: "15s" }), null);
@@ -53,7 +53,7 @@ test("it has its wait and the time of a call besides", async () => {
 
 test("another server is asked to wait for what is left", async () => {
   const lost = (): Promise<Response> => after(100, () => Promise.reject(new TypeError("reset")));
-  const { kv, asked } = fakeClient((_, turn) => (turn === 1 ? lost() : unchanged()));
+  const { kv, asked } = fakeClient((_, nth) => (nth === 1 ? lost() : unchanged()));
   assert.is(await kv.get("k", { wait: 5_000, after: 3 }), null);
   assert.ok(timeIn(asked[1], "wait") <= 4_910, asked[1]?.path);
   assert.ok(timeIn(asked[1], "wait") > 0, asked[1]?.path);

@@ -35,7 +35,7 @@ async function take(
 
 test("it goes on behind the last whole revision", async () => {
   const answers = [lines(put("a", 5), put("b", 6)), lines(put("c", 9))];
-  const { got, since } = await take((_, turn) => answers[turn - 1] ?? lines(), 3);
+  const { got, since } = await take((_, nth) => answers[nth - 1] ?? lines(), 3);
   assert.equal(got, ["put a 5 a5", "put b 6 b6", "put c 9 c9"]);
   assert.equal(since, [null, "6"]);
 });
@@ -46,7 +46,7 @@ test("a revision that broke off comes again, and what was given of it is left ou
     lines(put("b", 7, false)),
     lines(put("b", 7, false), put("c", 7, false), put("d", 7), put("e", 8)),
   ];
-  const { got, since } = await take((_, turn) => answers[turn - 1] ?? lines(), 5);
+  const { got, since } = await take((_, nth) => answers[nth - 1] ?? lines(), 5);
   assert.equal(
     got.map((text) => text.split(" ").slice(1, 3).join("")),
     ["a5", "b7", "c7", "d7", "e8"],
@@ -93,7 +93,7 @@ test("a change of a typed store tells whether it is the last of its revision", a
 
 test("progress moves the place to go on from", async () => {
   const answers = [lines({ type: "progress", revision: 40 }), lines(put("a", 41))];
-  const { since } = await take((_, turn) => answers[turn - 1] ?? lines(), 1);
+  const { since } = await take((_, nth) => answers[nth - 1] ?? lines(), 1);
   assert.equal(since, [null, "40"]);
 });
 
@@ -104,7 +104,7 @@ test("a node that lags behind, or is gone, is passed over", async () => {
     problem(503, "no_leader"),
     lines(put("b", 6)),
   ];
-  const { got } = await take((_, turn) => answers[turn - 1] ?? lines(), 2);
+  const { got } = await take((_, nth) => answers[nth - 1] ?? lines(), 2);
   assert.equal(got, ["put a 5 a5", "put b 6 b6"]);
 });
 
@@ -134,8 +134,8 @@ test("history that is gone ends it with the oldest revision", async () => {
 });
 
 test("a node that remembers less is passed over for one that remembers more", async () => {
-  const { kv, asked } = fakeClient(({ origin }, turn) =>
-    turn === 1 || (turn > 2 && origin === asked[0]?.origin)
+  const { kv, asked } = fakeClient(({ origin }, nth) =>
+    nth === 1 || (nth > 2 && origin === asked[0]?.origin)
       ? problem(410, "compacted", { oldestRevision: 90 })
       : lines(put("a", 5)),
   );
@@ -145,8 +145,8 @@ test("a node that remembers less is passed over for one that remembers more", as
 });
 
 test("where none remembers, it is told from where the best of them does", async () => {
-  const { kv, asked } = fakeClient((_, turn) =>
-    problem(410, "compacted", { oldestRevision: turn === 1 ? 70 : 90 }),
+  const { kv, asked } = fakeClient((_, nth) =>
+    problem(410, "compacted", { oldestRevision: nth === 1 ? 70 : 90 }),
   );
   const error: unknown = await kv
     .watch({ prefix: "", since: 3 })

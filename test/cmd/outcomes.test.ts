@@ -53,7 +53,7 @@ const handover = [{ isDue: true }, { jobs: [{ token: "t", id: "a", attempt: 1, v
 );
 
 test("job take says that the command has run if the job cannot be finished", async () => {
-  const server = new RawServer((_, turn) => handover[turn - 1] ?? rawProblem(403, "forbidden"));
+  const server = new RawServer((_, nth) => handover[nth - 1] ?? rawProblem(403, "forbidden"));
   const target = { endpoints: [`http://${await server.listen()}`], keyspace: "default" };
   try {
     const failure = await runJob({ queue: "mail", ttl: 600_000, wait: 0 }, ["true"], target);

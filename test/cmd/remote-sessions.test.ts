@@ -106,8 +106,8 @@ test("a wait that is longer than a node waits goes on with the same place", asyn
   remote.close();
   node.close();
   assert.equal(entered, { ok: true, status: 200, answer: { name: "a", token: 7, lease: 7 } });
-  for (const [turn, key] of keys.entries())
-    assert.match(key, turn === 0 ? /^k$/ : /^[0-9a-f]{32}~kvt$/);
+  for (const [nth, key] of keys.entries())
+    assert.match(key, nth === 0 ? /^k$/ : /^[0-9a-f]{32}~kvt$/);
   assert.equal(bodies, [
     { ttl: "60000ms", wait: "600000ms", keepPlace: true },
     { lease: 7, wait: "600000ms", keepPlace: true },

@@ -138,7 +138,7 @@ scenario("Better Auth keeps sessions and rate limits in it", async (scope) => {
   assert.is(await auth.api.getSession(request), null);
 
   const statuses: number[] = [];
-  for (let turn = 0; turn < 4; turn++) {
+  for (let nth = 0; nth < 4; nth++) {
     const from = { "x-forwarded-for": "203.0.113.7" };
     const asked = new Request("http://localhost:3000/api/auth/ok", { headers: from });
     statuses.push((await auth.handler(asked)).status);

@@ -77,8 +77,8 @@ export async function underLoad(
     }).finally(() => (counting = null)));
   async function keepPaying(): Promise<void> {
     while (!ended.signal.aborted) {
-      const turn = begun++;
-      await pay({ from: `${turn % 30}`, to: `${(turn * 7) % 29}`, cents: 1 + (turn % 97) });
+      const nth = begun++;
+      await pay({ from: `${nth % 30}`, to: `${(nth * 7) % 29}`, cents: 1 + (nth % 97) });
       await deliveriesKeepUp();
     }
   }

@@ -48,12 +48,12 @@ scenario("a put is answered with 201, then with 200 and a greater revision", asy
 
 scenario("what one node acknowledged, every node gives at once", async () => {
   for (const writer of cluster().nodes) {
-    for (let turn = 0; turn < 20; turn++) {
-      const revision = await writer.mustPut("moving", `${writer.id}.${turn}`);
+    for (let nth = 0; nth < 20; nth++) {
+      const revision = await writer.mustPut("moving", `${writer.id}.${nth}`);
       await onEveryNode(async (node) => {
         const answer = await node.get("moving");
         assert.is(answer.status, 200, answer.text);
-        assert.is(answer.text, `${writer.id}.${turn}`);
+        assert.is(answer.text, `${writer.id}.${nth}`);
         assert.is(answer.headers.etag, `"${revision}"`);
         assert.is(answer.headers["x-kv-revision"], String(revision));
         assert.is(answer.headers["x-kv-level"], "linearizable");

@@ -20,11 +20,11 @@ process.stdin.on("end", () => over.abort()).resume();
 let rounds = 0;
 
 async function call(key: string): Promise<void> {
-  for (let turn = 0; !over.signal.aborted; turn++) {
-    const { revision } = await kv.put(key, `${key} ${turn}`);
+  for (let nth = 0; !over.signal.aborted; nth++) {
+    const { revision } = await kv.put(key, `${key} ${nth}`);
     const entry = await kv.get(key);
     const found = `${entry?.text()} at ${entry?.revision}`;
-    const expected = `${key} ${turn} at ${revision}`;
+    const expected = `${key} ${nth} at ${revision}`;
     if (found !== expected) throw new Error(`found ${found}, expected ${expected}`);
     if (++rounds % tellEvery === 0) console.log(rounds);
   }

@@ -76,10 +76,10 @@ scenario("a watch sees every change once and in order while nodes are killed", a
   })();
   const over = new AbortController();
   const writing = (async (): Promise<void> => {
-    for (let turn = 0; !over.signal.aborted; turn++) {
+    for (let nth = 0; !over.signal.aborted; nth++) {
       // Two keys in one revision: a connection that breaks between them loses neither.
-      const pair = [`w/a ${turn}`, `w/b ${turn}`];
-      const put = (key: string) => ({ op: "put", key, value: String(turn) }) as const;
+      const pair = [`w/a ${nth}`, `w/b ${nth}`];
+      const put = (key: string) => ({ op: "put", key, value: String(nth) }) as const;
       await kv.txn().do(put("w/a"), put("w/b")).commit();
       written.push(...pair);
       await pace.pause();
@@ -116,8 +116,8 @@ scenario("a mirror equals the store at each revision while nodes are killed", as
   const written = new Map<number, string>();
   const over = new AbortController();
   const writing = (async (): Promise<void> => {
-    for (let turn = 0; !over.signal.aborted; turn++) {
-      const [put, gone, value] = [`m/${turn % 7}`, `m/${(turn * 3 + 1) % 7}`, String(turn)];
+    for (let nth = 0; !over.signal.aborted; nth++) {
+      const [put, gone, value] = [`m/${nth % 7}`, `m/${(nth * 3 + 1) % 7}`, String(nth)];
       stored.set(put, value);
       if (gone !== put) stored.delete(gone);
       const operations = [{ op: "put", key: put, value } as const];

@@ -20,9 +20,9 @@ scenario("no write is lost or left in doubt while leaders are killed", async (sc
   let counted = 0;
   const over = new AbortController();
   const writer = async (): Promise<void> => {
-    for (let turn = 0; !over.signal.aborted; turn++) {
-      const { revision } = await kv.put(`key-${turn}`, String(turn));
-      acknowledged.set(`key-${turn}`, revision);
+    for (let nth = 0; !over.signal.aborted; nth++) {
+      const { revision } = await kv.put(`key-${nth}`, String(nth));
+      acknowledged.set(`key-${nth}`, revision);
       // A write that is done twice counts twice.
       await kv.incr("writes");
       counted++;

@@ -66,7 +66,7 @@ scenario("counter, whose leader is killed under load", async (scope) => {
   );
   const results: unknown[] = [];
   const callers = others.map(async (member) => {
-    for (let turn = 0; turn < 50; turn++) results.push(await call(member, "counter/visits/add"));
+    for (let nth = 0; nth < 50; nth++) results.push(await call(member, "counter/visits/add"));
   });
   await until("both have begun", formationMs, () => results.length > 10);
   await Promise.all([leader.process.kill(), ...callers]);

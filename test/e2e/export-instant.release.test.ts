@@ -27,11 +27,11 @@ async function startBank(scope: Scope, options: ClusterOptions) {
   await Promise.all(Array.from({ length: accounts }, (_, at) => kv.put(keyOf(at), `${balance}`)));
 
   /** Moves money from the first page to a later one. */
-  const transfer = (turn: number) =>
+  const transfer = (nth: number) =>
     kv
       .txn()
-      .do({ op: "incr", key: keyOf(turn % 1_000), by: -1 })
-      .do({ op: "incr", key: keyOf(accounts - 1 - ((turn * 7) % 2_000)), by: 1 })
+      .do({ op: "incr", key: keyOf(nth % 1_000), by: -1 })
+      .do({ op: "incr", key: keyOf(accounts - 1 - ((nth * 7) % 2_000)), by: 1 })
       .commit();
 
   /** Runs a command whose reader stands still in the first page until `meanwhile` is done. */
@@ -58,12 +58,12 @@ const bank = shared((scope) => startBank(scope, {}));
 for (const words of ["export bank/", "list bank/ -o json", "list bank/ --one-instant -o json"]) {
   scenario(`${words} has a constant sum while transactions run`, async () => {
     const { transfer, slowly } = bank();
-    let turn = 0;
+    let nth = 0;
     const ended = new AbortController();
     const writers = Array.from({ length: 4 }, async () => {
-      while (!ended.signal.aborted) await transfer(turn++);
+      while (!ended.signal.aborted) await transfer(nth++);
     });
-    const { out, err, code } = await slowly(words, () => transfer(turn++)).finally(() =>
+    const { out, err, code } = await slowly(words, () => transfer(nth++)).finally(() =>
       ended.abort(),
     );
     await Promise.all(writers);

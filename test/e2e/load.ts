@@ -107,24 +107,24 @@ export class CheckedLoad {
   async #run(client: number, keys: number): Promise<void> {
     const agent = new Agent({ keepAlive: true, maxSockets: 1 });
     const current: Register[] = [];
-    for (let turn = 0; !this.#stopped; turn++) {
-      let register = current[turn % keys];
+    for (let nth = 0; !this.#stopped; nth++) {
+      let register = current[nth % keys];
       if (register === undefined || register.unknown !== null) {
-        register = { key: `${this.#prefix}/${client}/${turn}`, acknowledged: null, unknown: null };
-        current[turn % keys] = register;
+        register = { key: `${this.#prefix}/${client}/${nth}`, acknowledged: null, unknown: null };
+        current[nth % keys] = register;
         this.#registers.push(register);
       }
-      await this.#read(register, this.#pick(client + turn), agent);
-      await this.#write(register, `${client}.${turn}`, this.#pick(client + turn + 1), agent);
+      await this.#read(register, this.#pick(client + nth), agent);
+      await this.#write(register, `${client}.${nth}`, this.#pick(client + nth + 1), agent);
       await this.#pace.pause();
     }
     agent.destroy();
   }
 
   /** Any node, also one that does not run: its clients notice for themselves. */
-  #pick(turn: number): ClusterNode {
+  #pick(nth: number): ClusterNode {
     const { nodes } = this.#cluster;
-    const node = nodes[turn % nodes.length];
+    const node = nodes[nth % nodes.length];
     assert.ok(node, "a cluster has nodes");
     return node;
   }

@@ -36,10 +36,10 @@ scenario("holders of a lock take turns while the leader is killed", async (scope
     }
   };
   const workers = [worker(), worker(), worker()];
-  await until("some turns", electionMs, () => counted >= 10);
+  await until("some acquisitions", electionMs, () => counted >= 10);
   await (await cluster.leader()).kill();
   const goal = counted + 10;
-  await until("turns under another leader", 2 * electionMs, () => counted >= goal);
+  await until("acquisitions under another leader", 2 * electionMs, () => counted >= goal);
   over.abort();
   await Promise.all(workers);
   const kv = connect(endpoints, { timeout: loadTimeoutMs });

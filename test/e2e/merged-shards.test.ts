@@ -111,7 +111,7 @@ scenario("a watch finds the replica of each shard that has the history", async (
 });
 
 scenario("a client that leaves frees its places on all nodes", async () => {
-  for (let turn = 0; turn < 30; turn++) {
+  for (let nth = 0; nth < 30; nth++) {
     await until("there is a place", waitMs, async () => {
       const given = new AbortController();
       const url = `http://127.0.0.1:${cluster().node(1).httpPort}${base}/watch`;

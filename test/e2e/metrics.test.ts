@@ -159,9 +159,9 @@ scenario("writes and syncs are timed", async () => {
   const syncs = async (): Promise<number> =>
     (await metricsOf(node)).get("kv_log_sync_duration_seconds_count") ?? 0;
   const before = await metricsOf(node);
-  for (let turn = 0; turn < 5; turn++) {
+  for (let nth = 0; nth < 5; nth++) {
     const count = await syncs();
-    await node.mustPut("timed", String(turn));
+    await node.mustPut("timed", String(nth));
     // The other nodes may commit a write first. One sync of this node could then cover two writes.
     await until("the node has synced", electionMs, async () => (await syncs()) > count);
   }
@@ -180,7 +180,7 @@ scenario("answered requests are counted and timed", async () => {
   const timed = 'kv_http_request_duration_seconds_count{route="/v1/kv/{key}"}';
   await node.mustPut("counted", "0");
   const before = await metricsOf(node);
-  for (let turn = 0; turn < 10; turn++) await node.mustPut("counted", String(turn));
+  for (let nth = 0; nth < 10; nth++) await node.mustPut("counted", String(nth));
   await node.get("nothing");
   const after = await metricsOf(node);
   const grown = (name: string): number => (after.get(name) ?? 0) - (before.get(name) ?? 0);

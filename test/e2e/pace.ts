@@ -9,7 +9,7 @@ import { pauseFor } from "./wait.ts";
 const hurryMs = 300;
 const lookEveryMs = 20;
 
-/** The pauses between two turns of a client. */
+/** The pauses between two cycles of a client. */
 interface Pauses {
   readonly fastMs: number;
   readonly slowMs: number;

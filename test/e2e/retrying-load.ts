@@ -57,9 +57,9 @@ export class RetryingLoad {
 
   async #run(number: number, endpoints: readonly string[], pauseMs: number): Promise<void> {
     const store = new RemoteStore(endpoints, { idempotencyKeys: false });
-    for (let turn = 0; !this.#isOver; turn++) {
-      const key = `c${number}/${turn % keysPerClient}`;
-      const value = `${turn}`;
+    for (let nth = 0; !this.#isOver; nth++) {
+      const key = `c${number}/${nth % keysPerClient}`;
+      const value = `${nth}`;
       const put = await this.#timed(this.#put(store, key, new TextEncoder().encode(value)));
       if (put.ok) this.#acknowledged.set(key, value);
       else this.#fails(`put: ${put.code} ${put.outcome} ${put.detail}`);

@@ -46,15 +46,15 @@ scenario(
     const node = cluster.node(1);
     const { httpPort, raftPort } = elsewhere.node(1);
     const addresses = ["--http", `127.0.0.1:${httpPort}`, "--raft", `127.0.0.1:${raftPort}`];
-    for (const [turn, form] of forms.entries()) {
+    for (const [nth, form] of forms.entries()) {
       node.form = form;
       node.start();
       await cluster.whole();
-      for (let before = 0; before < turn; before++) {
-        assert.is((await node.get(`turn-${before}`)).text, forms[before], `read on ${form}`);
+      for (let before = 0; before < nth; before++) {
+        assert.is((await node.get(`nth-${before}`)).text, forms[before], `read on ${form}`);
       }
-      await node.mustPut(`turn-${turn}`, form);
-      const next = forms[turn + 1];
+      await node.mustPut(`nth-${nth}`, form);
+      const next = forms[nth + 1];
       if (next !== undefined) {
         node.form = next;
         const command = [...node.command, ...addresses, "--no-repl"];

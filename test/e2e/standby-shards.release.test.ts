@@ -34,8 +34,8 @@ class ShardLoad {
   }
 
   async #write(node: ClusterNode): Promise<void> {
-    for (let turn = 0; !this.#isStopped; turn++) {
-      const key = `cart/${node.id}.${turn}`;
+    for (let nth = 0; !this.#isStopped; nth++) {
+      const key = `cart/${node.id}.${nth}`;
       const question = { body: "x".repeat(this.valueBytes) };
       const answer = await node
         .ask("PUT", `/keyspaces/shop/v1/kv/${key}`, question)

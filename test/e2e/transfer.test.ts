@@ -62,7 +62,7 @@ scenario("the jobs of one millisecond are imported in their order", async (scope
   }
 });
 
-scenario("jobs with turns keep their times in an export of 1.1.0", async (scope) => {
+scenario("jobs with ordinals keep their times in an export of 1.1.0", async (scope) => {
   const [source, target] = [await shell(scope), await shell(scope)];
   source.store.timeMs = 100 * hourMs;
   target.store.timeMs = 95 * hourMs;
@@ -70,7 +70,7 @@ scenario("jobs with turns keep their times in an export of 1.1.0", async (scope)
   for (const queue of ["mail", "rest"])
     for (const id of "cba") await from.jobs(queue).add(id, { id, delay: "1h" });
   await from.jobs("rest").cancel("c");
-  // That version takes a key with a turn for a plain key.
+  // That version takes a key with an ordinal for a plain key.
   const older = `sed -E '/[0-9][.][0-9]{14}-/s/,"dueInMs":[0-9]+//'`;
   const { out, err } = await target.run(
     `$kv export --endpoints 127.0.0.1:${source.port} | ${older} | $kv import; $kv job show mail`,

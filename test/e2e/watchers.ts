@@ -40,19 +40,19 @@ export class ChangeWriters {
 
   /** Keys of this client alone, so that it knows which of its deletes find something. */
   async #run(client: number): Promise<void> {
-    for (let turn = 0; !this.#isStopped; turn++) {
+    for (let nth = 0; !this.#isStopped; nth++) {
       const { nodes } = this.#cluster;
-      const node = nodes[(client + turn) % nodes.length];
-      const own = `${prefix}${client}/${turn}`;
+      const node = nodes[(client + nth) % nodes.length];
+      const own = `${prefix}${client}/${nth}`;
       const path = `/v1/kv/${encodeURIComponent(own)}`;
       const port = node?.httpPort ?? 0;
-      const put = await this.#try(port, "PUT", path, String(turn));
-      if (put !== null) this.#acknowledge(put, `put ${own}=${turn}`);
+      const put = await this.#try(port, "PUT", path, String(nth));
+      if (put !== null) this.#acknowledge(put, `put ${own}=${nth}`);
       else continue;
-      if (turn % 3 === 0) {
+      if (nth % 3 === 0) {
         const deleted = await this.#try(port, "DELETE", path);
         if (deleted !== null) this.#acknowledge(deleted, `delete ${own}`);
-      } else if (turn % 3 === 1) {
+      } else if (nth % 3 === 1) {
         const twin = `${own}+`;
         const then = [
           { op: "delete", key: own },

@@ -135,15 +135,15 @@ export class FaultClients {
     const agent = new Agent({ keepAlive: true, maxSockets: 4 });
     const timeoutMs = requestsMs[client % requestsMs.length] ?? requestsMs[0];
     const reads = readShares[client % readShares.length] ?? 0;
-    for (let turn = 0; !this.#stopped; turn++) {
+    for (let nth = 0; !this.#stopped; nth++) {
       const node = random.pick(this.#cluster.nodes);
       const at = { client, node, agent, timeoutMs };
       const slot = random.pick(this.#slots);
       const choice = random.float();
-      if (turn % ledgerEvery === 0) await this.#enter(`${this.#ledgerPrefix}${client}/${turn}`, at);
+      if (nth % ledgerEvery === 0) await this.#enter(`${this.#ledgerPrefix}${client}/${nth}`, at);
       else if (choice < reads) await this.#read({ ...at, key: slot.key });
       else if (choice < 0.95) {
-        await this.#write(slot, { kind: "put", value: `${client}.${turn}` }, at);
+        await this.#write(slot, { kind: "put", value: `${client}.${nth}` }, at);
       } else await this.#write(slot, { kind: "delete" }, at);
       this.#renew(slot);
       await pauseFor(this.#pauseMs);

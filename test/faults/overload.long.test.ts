@@ -100,14 +100,14 @@ scenario("1,000 idle and slow connections keep nobody else out", async (scope) =
   await connections(scope, leader, 500);
   const slow = await connections(scope, leader, 500);
   const request = `PUT /v1/kv/slow HTTP/1.1\r\nHost: 127.0.0.1:${leader.httpPort}\r\nContent-Length: 9\r\n\r\n`;
-  let turn = 0;
+  let nth = 0;
   await throughout(pressureMs, async () => {
-    const byte = request.charAt(turn++);
+    const byte = request.charAt(nth++);
     for (const connection of slow) connection.write(byte);
-    const put = leader.put("quick", String(turn));
+    const put = leader.put("quick", String(nth));
     assert.ok((await inTime("a put is answered", electionMs, put)).status <= 201);
   });
-  assert.is((await leader.get("quick")).text, String(turn));
+  assert.is((await leader.get("quick")).text, String(nth));
   assert.is((await leader.get("slow")).status, 404, "half a request is nothing");
   const growth = memoryOf(leader) - before;
   assert.ok(growth < growthBytesMax / 4, `it grew by ${growth >> 20} MB`);

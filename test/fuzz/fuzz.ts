@@ -8,8 +8,8 @@ import { parseArgs } from "node:util";
 import { fuzz, tryInput, type FuzzFinding, type Target } from "./target.ts";
 import { targets } from "./targets.ts";
 
-/** Maximum time that a target runs before the next one has its turn. */
-const turnMsMax = 5_000;
+/** Maximum time that a target runs before the next one begins. */
+const runMsMax = 5_000;
 
 const { values } = parseArgs({
   options: {
@@ -43,8 +43,8 @@ async function replay(target: Target, base64: string): Promise<void> {
 }
 
 /** Tries at least one input. */
-async function turn(target: Target, seed: number, turnMs: number): Promise<boolean> {
-  const endMs = performance.now() + turnMs;
+async function runFor(target: Target, seed: number, runMs: number): Promise<boolean> {
+  const endMs = performance.now() + runMs;
   const isOver = (runs: number): boolean => runs > 0 && performance.now() >= endMs;
   const { runs, finding } = await fuzz(target, { seed, isOver });
   console.log(`${finding ? "FAIL" : "ok  "} ${target.name} --seed ${seed}: ${runs} runs`);
@@ -68,9 +68,9 @@ async function main(): Promise<void> {
     let going = chosen;
     for (let round = 0; going.length > 0 && performance.now() < endMs; round++) {
       const unbroken: Target[] = [];
-      const turnMs = Math.min(turnMsMax, (endMs - performance.now()) / going.length);
+      const runMs = Math.min(runMsMax, (endMs - performance.now()) / going.length);
       for (const target of going) {
-        if (await turn(target, seed + round, turnMs)) unbroken.push(target);
+        if (await runFor(target, seed + round, runMs)) unbroken.push(target);
       }
       going = unbroken;
     }

@@ -1,5 +1,5 @@
 /**
- * Measures stalls of the machine. A thread sleeps and syncs a file in turn, and records each turn that took long. It notices
+ * Measures stalls of the machine. A thread sleeps and syncs a file in turn, and records each cycle that took long. It notices
  * a paused machine, a process that gets no processor, and a hung disk. It does not notice a test or a node that blocks itself.
  * Busy cores hardly delay it, because the kernel soon runs a thread that has slept.
  */
@@ -18,7 +18,7 @@ const file = openSync(path, "wx");
 unlinkSync(path);
 const stalls = [];
 let lastMs = performance.now();
-function turn() {
+function cycle() {
   writeSync(file, "x");
   fdatasyncSync(file);
   const [tookMs, toMs] = [performance.now() - lastMs, Date.now()];
@@ -26,8 +26,8 @@ function turn() {
   if (tookMs >= stallMs) stalls.push({ fromMs: toMs - tookMs, toMs });
   return stalls;
 }
-setInterval(turn, everyMs);
-parentPort.on("message", () => parentPort.postMessage(turn()));
+setInterval(cycle, everyMs);
+parentPort.on("message", () => parentPort.postMessage(cycle()));
 parentPort.postMessage(stalls);
 `;
 
@@ -37,7 +37,7 @@ export interface StallWitness {
   readonly stop: () => Promise<void>;
 }
 
-/** A turn that takes at least `stallMs` is a stall. The file is on the disk of the temporary directory. */
+/** A cycle that takes at least `stallMs` is a stall. The file is on the disk of the temporary directory. */
 export async function startWitness(stallMs: number): Promise<StallWitness> {
   const path = join(tmpdir(), `kv-witness-${randomUUID()}`);
   const workerData = { path, everyMs: stallMs / 10, stallMs };

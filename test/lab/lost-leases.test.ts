@@ -48,7 +48,7 @@ for (const [retries, losses] of [
   });
 }
 
-story(`a last attempt has its turn between jobs that have lost a lease`, async (lab) => {
+story(`a last attempt gets its permit between jobs that have lost a lease`, async (lab) => {
   await orphan(lab, "last", { count: 2 });
   for (const queue of ["early", "late"]) await orphan(lab, queue, { retries: 1, losses: 1 });
   const { events, work } = recording(lab, lab.kv, 4_000);

@@ -182,7 +182,7 @@ export class Search<State, Input, Output> {
   }
 
   /** Whether no lower rank has an operation left. Those below the one below were finished before it. */
-  #isItsTurn(offset: number): boolean {
+  #mayBeNext(offset: number): boolean {
     const rank = this.#ranks[offset] ?? -1;
     return rank <= 0 || this.#unplacedOfRank[rank - 1] === 0;
   }
@@ -190,7 +190,7 @@ export class Search<State, Input, Output> {
   /** Places a known operation, unless its output contradicts the state or the place was seen before. */
   #try(frame: Frame<State, Input, Output>, call: Event<Input, Output>): void {
     this.#steps++;
-    if (!this.#isItsTurn(call.offset)) return;
+    if (!this.#mayBeNext(call.offset)) return;
     const from = must(frame.reached[frame.at], "a frame is at a state");
     const { input, output } = call.operation;
     const state = this.#model.step(from.state, input, output);

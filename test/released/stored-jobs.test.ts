@@ -1,4 +1,4 @@
-/** Jobs that 1.1.0 has stored, before the state machine gave turns to jobs. */
+/** Jobs that 1.1.0 has stored, before the state machine gave ordinals to jobs. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -26,12 +26,12 @@ export interface UpgradeClientOptions {
 
 /** For one call, all tries together. */
 const callMs = 30_000;
-/** One in so many turns takes a lease, a lock and an election. */
+/** One in so many cycles takes a lease, a lock and an election. */
 const sessionEvery = 4;
 
 export class UpgradeClient {
-  /** Turns that are over, each of them some ten requests. */
-  turns = 0;
+  /** Cycles that are over, each of them some ten requests. */
+  cycles = 0;
   /** What ended it before `stop`. */
   failure: Error | null = null;
   readonly pace = new Pace({ fastMs: 20, slowMs: 5_000 });
@@ -59,7 +59,7 @@ export class UpgradeClient {
     });
   }
 
-  /** Ends after the current turn. Rejects if an answer was wrong, or a change was not watched once. */
+  /** Ends after the current cycle. Rejects if an answer was wrong, or a change was not watched once. */
   async stop(): Promise<void> {
     this.#over.abort();
     this.pace.hurry();
@@ -75,10 +75,10 @@ export class UpgradeClient {
     const watching = this.#watch(revision);
     watching.catch(() => {});
     while (!this.#over.signal.aborted) {
-      await this.#turn(this.turns);
-      if (this.turns % sessionEvery === 0) await this.#sessions(this.turns);
-      await this.#jobAndSeries(this.turns);
-      this.turns++;
+      await this.#cycle(this.cycles);
+      if (this.cycles % sessionEvery === 0) await this.#sessions(this.cycles);
+      await this.#jobAndSeries(this.cycles);
+      this.cycles++;
       await this.pace.pause();
     }
     const last = await this.#put("end", "");
@@ -105,34 +105,34 @@ export class UpgradeClient {
     return change;
   }
 
-  async #turn(turn: number): Promise<void> {
+  async #cycle(cycle: number): Promise<void> {
     const kv = this.#kv;
     const row = `${this.#name}/row`;
-    await this.#put("row", `${turn}`);
+    await this.#put("row", `${cycle}`);
     const entry = await kv.get(row);
-    assert.is(entry?.text(), `${turn}`, row);
-    await this.#put("row", `${turn}+`, entry?.revision);
+    assert.is(entry?.text(), `${cycle}`, row);
+    await this.#put("row", `${cycle}+`, entry?.revision);
     await this.#refuses("condition_failed", kv.put(row, "late", { ifMatch: entry?.revision ?? 0 }));
     // A word of the state machine's own: it is remembered with the idempotency key.
     const counter = `count-${this.#name}`;
     const counted = await kv
       .txn()
-      .do({ op: "incr", key: counter, max: turn + 1 })
+      .do({ op: "incr", key: counter, max: cycle + 1 })
       .commit();
-    assert.equal(counted.results, [{ op: "incr", value: turn + 1 }], counter);
+    assert.equal(counted.results, [{ op: "incr", value: cycle + 1 }], counter);
     const again = kv
       .txn()
-      .do({ op: "incr", key: counter, max: turn + 1 })
+      .do({ op: "incr", key: counter, max: cycle + 1 })
       .commit();
     await this.#refuses("conflict", again);
     await this.#refuses("conflict", kv.incr(row));
   }
 
-  async #sessions(turn: number): Promise<void> {
+  async #sessions(cycle: number): Promise<void> {
     const kv = this.#kv;
     const session = await kv.lease("60s");
     const leased = `leased-${this.#name}`;
-    await kv.put(leased, `${turn}`, { lease: session.id });
+    await kv.put(leased, `${cycle}`, { lease: session.id });
     await session.end();
     assert.is(await kv.get(leased), undefined, leased);
     const lock = await kv.lock(`lock-${this.#name}`, { ttl: "60s" });
@@ -141,26 +141,26 @@ export class UpgradeClient {
     const { succeeded } = await fenced.do({ op: "put", key: leased, value: "locked" }).commit();
     assert.ok(succeeded, `${lock.name} is held`);
     await lock.release();
-    const leadership = await kv.campaign(`election-${this.#name}`, `${turn}`, { ttl: "60s" });
-    assert.is((await kv.leader(`election-${this.#name}`))?.text(), `${turn}`);
+    const leadership = await kv.campaign(`election-${this.#name}`, `${cycle}`, { ttl: "60s" });
+    assert.is((await kv.leader(`election-${this.#name}`))?.text(), `${cycle}`);
     await leadership.resign();
   }
 
-  async #jobAndSeries(turn: number): Promise<void> {
+  async #jobAndSeries(cycle: number): Promise<void> {
     const jobs = this.#kv.jobs(`jobs-${this.#name}`);
-    await jobs.add(`${turn}`);
+    await jobs.add(`${cycle}`);
     const job = await jobs.take({ ttl: "60s", wait: "10s" });
-    assert.equal([job?.text(), job?.attempt], [`${turn}`, 1], `the job of ${this.#name}`);
+    assert.equal([job?.text(), job?.attempt], [`${cycle}`, 1], `the job of ${this.#name}`);
     await job?.finish();
     assert.equal(await jobs.count(), { due: 0, later: 0 });
     const { series } = this.#kv;
-    const name = `turns-${this.#name}`;
+    const name = `cycles-${this.#name}`;
     series.count(name);
     await series.flush();
     const points = (await series.get(name)).series[name] ?? [];
     assert.is(
       points.reduce((all, { sum }) => all + sum, 0),
-      turn + 1,
+      cycle + 1,
       name,
     );
   }

@@ -45,8 +45,8 @@ function idsOnAllShards(name: string): string[] {
 }
 
 export class TallyCaller {
-  /** Rounds that are over, each with one call of each object. */
-  turns = 0;
+  /** Cycles that are over, each with one call of each object. */
+  cycles = 0;
   /** What ended it before `stop`. */
   failure: Error | null = null;
   readonly pace = new Pace({ fastMs: 300, slowMs: 5_000 });
@@ -61,7 +61,7 @@ export class TallyCaller {
     this.#ids = idsOnAllShards(name);
     this.#running = this.#withClient(endpoints, async (kv) => {
       while (!this.#over.signal.aborted) {
-        await this.#turn(kv);
+        await this.#cycle(kv);
         await this.pace.pause();
       }
       await this.#assertSums(kv);
@@ -71,17 +71,17 @@ export class TallyCaller {
     });
   }
 
-  /** Ends after the current turn. Rejects unless each call, message and alarm has counted once. */
+  /** Ends after the current cycle. Rejects unless each call, message and alarm has counted once. */
   async stop(): Promise<void> {
     this.#over.abort();
     this.pace.hurry();
     await this.#running;
   }
 
-  /** After `stop`: one more turn, in a cluster that has the same data. */
+  /** After `stop`: one more cycle, in a cluster that has the same data. */
   continueAt(endpoints: readonly string[]): Promise<void> {
     return this.#withClient(endpoints, async (kv) => {
-      await this.#turn(kv);
+      await this.#cycle(kv);
       await this.#assertSums(kv);
     });
   }
@@ -97,21 +97,21 @@ export class TallyCaller {
     await use(kv);
   }
 
-  async #turn(kv: Client): Promise<void> {
+  async #cycle(kv: Client): Promise<void> {
     const calls = this.#ids.map((id, at) =>
       kv.remote<Tally>("tally", id).add(this.#ids[(at + 1) % this.#ids.length] ?? ""),
     );
-    assert.equal(await Promise.all(calls), Array(calls.length).fill(this.turns + 1));
-    this.turns++;
+    assert.equal(await Promise.all(calls), Array(calls.length).fill(this.cycles + 1));
+    this.cycles++;
   }
 
   async #assertSums(kv: Client): Promise<void> {
-    const { turns } = this;
+    const { cycles } = this;
     await until("all messages and alarms have run", callMs, async () => {
       for (const id of this.#ids) {
         assert.equal(await Array.fromAsync(kv.objects("tally").pending(id)), [], id);
         const state: unknown = (await kv.get(`tally/${id}`))?.json();
-        assert.equal(state, { calls: turns, messages: turns, alarms: turns }, id);
+        assert.equal(state, { calls: cycles, messages: cycles, alarms: cycles }, id);
       }
       return true;
     });

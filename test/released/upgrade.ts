@@ -14,15 +14,15 @@ import { buildReleased, checkOutReleased, whyNoHistory } from "./history.ts";
 import { type ClientModule, UpgradeClient } from "./upgrade-client.ts";
 
 const wholeMs = 30_000;
-/** Turns of each client between two steps. */
-const turnsBetween = 2;
+/** Cycles of each client between two steps. */
+const cyclesBetween = 2;
 /** Clients whose answers are checked for one order. Each asks some hundred times a second. */
 const checkedClients = 3;
 /** Between two requests of such a client if there are keyspaces, because each shard syncs a log of its own. */
 const keyspacePausesMs = { paced: 500, full: 200 };
 
 /** A program that checks each response, and continues until `stop`. */
-type CheckingProgram = Pick<UpgradeClient, "turns" | "failure" | "pace" | "stop">;
+type CheckingProgram = Pick<UpgradeClient, "cycles" | "failure" | "pace" | "stop">;
 
 interface LoadOptions {
   /** Of the clients' keys; no other load may have had it. */
@@ -30,7 +30,7 @@ interface LoadOptions {
   readonly seed: number;
   /** These get clients whose responses are checked for one order, as `default` does. */
   readonly keyspaces?: readonly string[];
-  /** Further programs, which run already. The load waits for their turns, and stops them. */
+  /** Further programs, which run already. The load waits for their cycles, and stops them. */
   readonly programs?: readonly CheckingProgram[];
   /** All clients keep their full rate, also while a node returns. Default: they leave the cores to that node. */
   readonly isFull?: boolean;
@@ -131,13 +131,13 @@ export async function underLoad(
     await stop().catch(() => null);
   });
   const progress = async (): Promise<void> => {
-    const goals = programs.map((program) => program.turns + turnsBetween);
+    const goals = programs.map((program) => program.cycles + cyclesBetween);
     await until("the clients go on", wholeMs, () => {
       if (programs.some(({ failure }) => failure !== null)) return true;
-      const behind = programs.filter(({ turns }, at) => turns < (goals[at] ?? 0));
+      const behind = programs.filter(({ cycles }, at) => cycles < (goals[at] ?? 0));
       if (behind.length === 0) return true;
       for (const program of behind) program.pace.hurry();
-      throw new Error(`turns: ${programs.map(({ turns }) => turns).join(", ")}`);
+      throw new Error(`cycles: ${programs.map(({ cycles }) => cycles).join(", ")}`);
     });
     for (const { failure } of programs) if (failure !== null) throw failure;
     // The next step meets requests of all programs.

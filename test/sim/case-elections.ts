@@ -28,7 +28,7 @@ export class CaseElections {
   readonly #draws: CaseDraws;
   /** Those that come with places are added. */
   readonly #leases: number[];
-  /** Of whoever was told last that it is his turn. */
+  /** Of the client that was last told that it is the first. */
   #token = 0;
 
   constructor(
@@ -67,7 +67,7 @@ export class CaseElections {
         return (seen) => {
           if (!answer.ok) return this.#notEntered(join, answer, seen);
           this.#world.coverage.add(`an election: ${waitMs > 0 ? "waited for" : "won at once"}`);
-          this.#checkTurn(join, answer, seen);
+          this.#checkFirst(join, answer, seen);
           this.#token = answer.token;
           if (answer.lease === answer.token) this.#leases.push(answer.lease);
         };
@@ -75,7 +75,7 @@ export class CaseElections {
     };
   }
 
-  #checkTurn(
+  #checkFirst(
     join: Extract<TransactionOperation, { readonly op: "join" }>,
     { token, lease }: { readonly token: number; readonly lease: number },
     seen: CallSpan,
@@ -103,7 +103,7 @@ export class CaseElections {
       );
     }
     const from = { ...seen, acknowledged: Math.max(token, seen.since) };
-    this.#judge.true(`it is the turn of ${token}`, from, (rows) => {
+    this.#judge.true(`${token} is the first`, from, (rows) => {
       const isThere = placeRow(rows, place)?.lease === lease;
       return isThere && tokenIn(rows) === token;
     });

@@ -92,7 +92,7 @@ const placesIn = (queue: string): string => `\0queue/${queue}\0`;
 const placeOf = (queue: string, token: number): string =>
   placesIn(queue) + `00000000000000${token.toString(16)}`.slice(-14);
 
-/** Whose turn it is; null: nobody is in the queue. */
+/** The first in the queue. Null if the queue is empty. */
 export function frontOf({ rows }: Pick<Before, "rows">, queue: string): Row | null {
   return inOrder(rows((key) => key.startsWith(placesIn(queue))))[0] ?? null;
 }

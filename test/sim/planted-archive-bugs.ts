@@ -24,7 +24,7 @@ const bugs: readonly PlantedBug[] = [
     replace: "const left = null as ReturnType<Spool['load']>;",
   },
   {
-    name: "each turn makes an object, however slow the store is",
+    name: "each cycle makes an object, however slow the store is",
     file: `${record}/spool.ts`,
     find: "if (isUploading && !mustClose",
     replace: "if (false && !mustClose",

@@ -239,7 +239,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   {
     name: "elections: whoever waits is let in at once",
     aim: "cases",
-    file: "server/features/leases/queue-turn.ts",
+    file: "server/features/leases/queue-wait.ts",
     find: "before: before?.key ?? null, revision };",
     replace: "before: before === undefined ? null : null, revision };",
   },

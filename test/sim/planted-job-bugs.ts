@@ -68,7 +68,7 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "jobs of one millisecond are sorted by their ids",
     aim: "turn-losses",
-    file: "server/state/jobs/job-turn.ts",
+    file: "server/state/jobs/job-ordinals.ts",
     find: "(id > last.id ? 0 : 1)",
     replace: "0",
   },

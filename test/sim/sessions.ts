@@ -162,16 +162,16 @@ export class Sessions {
     // An answer that came late is none.
     if (time.nowMs >= place.sureUntilMs) return this.#think();
     const holding = this.#holdings.begin(place, time.nowMs);
-    this.#use(place, { ttlMs, holding, turns: random.below(4) });
+    this.#use(place, { ttlMs, holding, cycles: random.below(4) });
   }
 
   #use(
     place: Place,
-    use: { readonly ttlMs: number; readonly holding: Holding; readonly turns: number },
+    use: { readonly ttlMs: number; readonly holding: Holding; readonly cycles: number },
   ): void {
     const { time, random, coverage } = this.#world;
-    const { ttlMs, holding, turns } = use;
-    if (turns === 0) {
+    const { ttlMs, holding, cycles } = use;
+    if (cycles === 0) {
       if (random.float() < 0.3) {
         coverage.add("a lock was left to its time");
         return this.#think();
@@ -182,7 +182,7 @@ export class Sessions {
     this.#writeFenced(place, () =>
       this.#renew(place, ttlMs, () => {
         this.#holdings.extend(holding, place.sureUntilMs);
-        this.#after(random.float() * ttlMs, () => this.#use(place, { ...use, turns: turns - 1 }));
+        this.#after(random.float() * ttlMs, () => this.#use(place, { ...use, cycles: cycles - 1 }));
       }),
     );
   }

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
 import { knownFeatures } from "../../server/state/keys/known-features.ts";
-import { firstTokenOf, putJobInTurn } from "../../server/store/new-jobs.ts";
+import { firstTokenOf, putJobInOrder } from "../../server/store/new-jobs.ts";
 import { withScene } from "./store-scene.ts";
 
 const plain = {
@@ -24,7 +24,7 @@ for (const length of [10, 100_000]) {
       const add = (group: string, jobs: number): void => {
         const job = { ...plain, options: { group } };
         const then = Array.from({ length: jobs }, () =>
-          putJobInTurn("q", firstTokenOf(job, 0, ids), job),
+          putJobInOrder("q", firstTokenOf(job, 0, ids), job),
         );
         scene.do({ op: "transaction", conditions: [], then, otherwise: [] });
       };

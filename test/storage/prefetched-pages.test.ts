@@ -12,7 +12,7 @@ import { transactionOf } from "../../server/state/commands/transaction.ts";
 import { roundsOf } from "../../server/state/keys/fetch-rounds.ts";
 import type { Need } from "../../server/state/keys/prefetch.ts";
 import { needsOfCommand, needsOfEntry, needsOfQuery } from "../../server/state/needs.ts";
-import { firstTokenOf, putJobInTurn } from "../../server/store/new-jobs.ts";
+import { firstTokenOf, putJobInOrder } from "../../server/store/new-jobs.ts";
 import type { WalkedState } from "../../storage/prefetch/need-walk.ts";
 import type { RowTable } from "../../storage/rows/row-table.ts";
 import {
@@ -160,7 +160,7 @@ for (const [terms, optionsOf, pagesMax = 150] of [
       for (let nth = 0; nth < 2_000; nth++) {
         const job = { ...plain, options: { id: `order:${nth}`, ...optionsOf(nth) } };
         scene.do(
-          transactionOf([], putJobInTurn("q", firstTokenOf(job, 0, { next: () => "" }), job)),
+          transactionOf([], putJobInOrder("q", firstTokenOf(job, 0, { next: () => "" }), job)),
         );
       }
       scene.store.sync();
@@ -191,7 +191,7 @@ test("an entry that adds and finishes jobs fetches all rows that its command nee
     };
     const tokens = ["a", "b", "c"].map((id) => firstTokenOf(job, 0, { next: () => id }));
     const step = { op: "nextJobs", queue: "q", finish: tokens, take: 0, leaseMs: 1 } as const;
-    for (const operation of [step, ...tokens.map((token) => putJobInTurn("q", token, job))]) {
+    for (const operation of [step, ...tokens.map((token) => putJobInOrder("q", token, job))]) {
       const command = transactionOf([], operation);
       const needs = needsOfEntry(scene.commandEntry(command), []);
       assert.ok(

@@ -8,7 +8,7 @@ import type { PlainCommand } from "../../server/state/commands/command.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
 import { automaticFeatures } from "../../server/state/keys/known-features.ts";
 import { shortRequestKeptMs } from "../../server/state/keys/stored-requests.ts";
-import { firstTokenOf, putJobInTurn } from "../../server/store/new-jobs.ts";
+import { firstTokenOf, putJobInOrder } from "../../server/store/new-jobs.ts";
 import { withScene } from "./store-scene.ts";
 
 const storedCount = 12_000;
@@ -19,7 +19,7 @@ const job = { ...content, delayMs: 0, retryMs: [], keysIfFailed: [] };
 
 const put = (at: number): PlainCommand[] => [{ op: "put", key: `key/${at}`, ...content }];
 const addAndTake = (at: number): PlainCommand[] => [
-  transactionOf([], putJobInTurn("q", firstTokenOf(job, 0, { next: () => `${at}` }), job)),
+  transactionOf([], putJobInOrder("q", firstTokenOf(job, 0, { next: () => `${at}` }), job)),
   transactionOf([], { op: "nextJobs", queue: "q", finish: [], take: 1, leaseMs: 60_000 }),
 ];
 

@@ -1,14 +1,14 @@
 /**
  * The process of `kv archive run`. It applies no entry, so its memory does not depend on the data.
  *
- * Feeds add the entries of all groups to the open segment (`group-feed.ts`). A *turn* has these steps:
+ * Feeds add the entries of all groups to the open segment (`group-feed.ts`). A *cycle* has these steps:
  *
- *   1. Each keyspace takes a point, and waits for its entries (`keyspace-recorder.ts`). A slow one joins a later turn.
+ *   1. Each keyspace takes a point, and waits for its entries (`keyspace-recorder.ts`). A slow one joins a later cycle.
  *      With the point of `default`, the recorders follow the keyspaces that the cluster has now.
  *   2. If a point has new writes, or a minute has passed, the entries and the head are saved in the spool, which uploads
  *      them (`spool.ts`).
  *
- * Beside the turns, bases are made (`base-maker.ts`), old objects are deleted (`retention.ts`), and lost or damaged ones are noticed.
+ * Beside the cycles, bases are made (`base-maker.ts`), old objects are deleted (`retention.ts`), and lost or damaged ones are noticed.
  * The cluster is told the age of the state that the store has confirmed (`stored-archive.ts`). All times come from
  * `archive-clock.ts`, and all I/O passes `ports.ts`.
  *
@@ -38,7 +38,7 @@ import { emptyHead, storedStart } from "./start.ts";
 import { StoredArchive } from "./stored-archive.ts";
 import { Troubles } from "./troubles.ts";
 
-const turnMs = 750;
+const cycleMs = 750;
 /** A killed archiver reads at most this much again. The log of a node keeps twice as much by default. */
 const partBytes = 2 << 20;
 const retentionMsMax = 600_000;
@@ -78,7 +78,7 @@ class Archiver {
   readonly #clock: ArchiveClock;
   readonly #recording: Recording;
   readonly #spool: Spool;
-  /** Ends the turns. The uploads go on until `#closed`. */
+  /** Ends the cycles. The uploads go on until `#closed`. */
   readonly #ended = new AbortController();
   readonly #closed = new AbortController();
   #failure: { readonly error: unknown } | null = null;
@@ -134,12 +134,12 @@ class Archiver {
   async run(): Promise<void> {
     const { keepMs, signal: stopped } = this.#options;
     const { signal } = this.#ended;
-    const retentionMs = Math.max(turnMs, Math.min(retentionMsMax, keepMs / 4));
+    const retentionMs = Math.max(cycleMs, Math.min(retentionMsMax, keepMs / 4));
     await this.#start();
     if (stopped.aborted) this.#ended.abort();
     stopped.addEventListener("abort", () => this.#ended.abort(), { signal });
-    await this.#turn();
-    this.#repeat("the report to the cluster", turnMs / 3, () => this.#reportIfDue());
+    await this.#cycle();
+    this.#repeat("the report to the cluster", cycleMs / 3, () => this.#reportIfDue());
     if (keepMs < Infinity)
       this.#repeat("deleting old objects", retentionMs, () => this.#removeOld());
     this.#repeat("looking for lost objects", retentionMs, async () =>
@@ -149,7 +149,7 @@ class Archiver {
     this.#repeat("verifying the newest bases", baseCheckMs, async () =>
       this.#replaceLost(await this.#stored.countDamaged(signal)),
     );
-    while (!signal.aborted) await Promise.all([this.#turn(), this.#clock.pause(turnMs, signal)]);
+    while (!signal.aborted) await Promise.all([this.#cycle(), this.#clock.pause(cycleMs, signal)]);
     await this.#stop();
   }
 
@@ -234,10 +234,10 @@ class Archiver {
     repeat().catch(this.#recording.fatal);
   }
 
-  // ------------------------------------------------------------------ turns
+  // ------------------------------------------------------------------ cycles
 
-  async #turn(): Promise<void> {
-    await this.#clock.within(turnMs, this.#takePoints());
+  async #cycle(): Promise<void> {
+    await this.#clock.within(cycleMs, this.#takePoints());
     const isIdle = this.#content === this.#saved.content;
     if (isIdle && this.#spool.isEmpty)
       this.#stored.head = { ...this.#stored.head, keyspaces: this.#recorded };
@@ -331,7 +331,7 @@ class Archiver {
     if (!this.#spool.isUploading && !this.#spool.isEmpty) this.#save();
   }
 
-  // ------------------------------------------------------------------ beside the turns
+  // ------------------------------------------------------------------ beside the cycles
 
   async #removeOld(): Promise<void> {
     const { archive, keepMs } = this.#options;

@@ -49,7 +49,7 @@ export class HttpGroupSource implements GroupSource {
   readonly #http: HttpSource;
   readonly #shard: NamedShard | null;
   /** The positions of the endpoints that are asked next. */
-  readonly #turns = { state: 0, entries: 0 };
+  readonly #rotations = { state: 0, entries: 0 };
 
   private constructor(cluster: NamedCluster, http: HttpSource, shard: NamedShard | null) {
     this.#cluster = cluster;
@@ -87,10 +87,10 @@ export class HttpGroupSource implements GroupSource {
   async state(): Promise<GroupState & { readonly clusterId: string }> {
     const problems: SourceProblem[] = [];
     for (const _ of this.#endpoints) {
-      const address = this.#addressAt(this.#turns.state);
+      const address = this.#addressAt(this.#rotations.state);
       const info = await this.#http.info(address, "?newest&state", stateMs);
       // Only the leader knows the exact time of the log, so the search for it continues with the next call.
-      if ("detail" in info || !info.isLeader || info.state === undefined) this.#turns.state++;
+      if ("detail" in info || !info.isLeader || info.state === undefined) this.#rotations.state++;
       if ("state" in info && info.state !== undefined) return { ...info, state: info.state };
       problems.push(problemOf(address, info));
     }
@@ -120,7 +120,7 @@ export class HttpGroupSource implements GroupSource {
     const after = { index: index(position.through), term: term(position.term) };
     let result: OpenedStream | null = null;
     for (const _ of this.#endpoints) {
-      const address = this.#addressAt(this.#turns.entries++);
+      const address = this.#addressAt(this.#rotations.entries++);
       const opened = await new Promise<OpenedStream>((done) =>
         this.#http.entries(address, after, done),
       );
@@ -142,7 +142,9 @@ export class HttpGroupSource implements GroupSource {
 
   /** The leader is asked last, because it has the most work. */
   async #download(path: string): ReturnType<GroupSource["backUp"]> {
-    const endpoints = this.#endpoints.map((_, at) => this.#addressAt(this.#turns.state + 1 + at));
+    const endpoints = this.#endpoints.map((_, at) =>
+      this.#addressAt(this.#rotations.state + 1 + at),
+    );
     const { displacesHistory } = this.#cluster;
     const asked = { endpoints, displacesHistory, keyspaces: [defaultKeyspace], shard: this.#shard };
     await downloadBackup(asked, path).catch((error: unknown) => this.fail(error));
@@ -168,7 +170,7 @@ export class HttpGroupSource implements GroupSource {
     return this.#cluster.endpoints;
   }
 
-  #addressAt(turn: number): string {
-    return must(this.#endpoints[turn % this.#endpoints.length], "there is an endpoint");
+  #addressAt(rotation: number): string {
+    return must(this.#endpoints[rotation % this.#endpoints.length], "there is an endpoint");
   }
 }

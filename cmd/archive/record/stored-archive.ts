@@ -50,9 +50,11 @@ export class StoredArchive {
   async probe(): Promise<number> {
     const { head } = this;
     const bases = basesOf(head).sort((a, b) => a.madeMs - b.madeMs);
-    const turn = this.#probes++ % bases.length;
+    const probed = this.#probes++ % bases.length;
     if (bases.length === 0 || this.needsLost()) return 0;
-    const names = new Set(bases.filter((_, at) => at === 0 || at === turn).map(({ name }) => name));
+    const names = new Set(
+      bases.filter((_, at) => at === 0 || at === probed).map(({ name }) => name),
+    );
     const sequences = new Set([Math.max(1, oldestNeededBy(head)), head.sequence]);
     // Meanwhile, new bases may let the archiver delete an object.
     const isBaseLost = async (name: string): Promise<boolean> =>

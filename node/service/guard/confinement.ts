@@ -5,7 +5,7 @@
  * if the method was ended for two objects, or if it has never returned. A call is *suspected* after a run in its scope was ended.
  *
  * - A call waits while its scope blocks another node.
- * - A waiting or suspected call starts only in the *turn* of its node, which is a lock. Otherwise two nodes would start at the same
+ * - A waiting or suspected call starts only while its node holds a lock. Otherwise two nodes would start at the same
  *   moment. The lock lasts only until the notices of the watchdog take its place.
  * - Only a suspected call fails if it waits too long. Any other call may be healthy, and runs then.
  * - Alarms and messages run on the leader, and no caller waits for them. So they are postponed instead, and suspected ones also for a
@@ -17,7 +17,7 @@ import type { Lock } from "../../../client/locks/lock.ts";
 import { DeferredRun, postponedError } from "../../../client/objects/call-error.ts";
 import { callsPrefix } from "../../../client/objects/call-rows.ts";
 import type { BegunMethod } from "../../../client/objects/object-host.ts";
-import type { TurnOptions } from "../../../client/objects/object-turn.ts";
+import type { ObjectLockOptions } from "../../../client/objects/object-lock.ts";
 import { KvError } from "../../../client/values/error.ts";
 import { delay } from "../../../server/base/delay.ts";
 import type { Clock } from "../../../server/ports.ts";
@@ -28,15 +28,15 @@ import { MethodHistory, type PastEnd } from "./method-history.ts";
 import { isOutage } from "./trials.ts";
 
 const lookMs = 100;
-const turnTtl = "3s";
-/** A call waits for its turn for this time, and for the `timeout` of its kind. */
-const turnWaitMs = 30_000;
+const lockTtl = "3s";
+/** A call waits for the lock for this time, and for the `timeout` of its kind. */
+const lockWaitMs = 30_000;
 /** An unproven method may be healthy, so its call waits at most this long for a block to end. */
 const unprovenWaitMs = 6_000;
 const restMsMax = 30_000;
 
 export interface ConfinementOptions {
-  readonly kv: TurnOptions["kv"];
+  readonly kv: ObjectLockOptions["kv"];
   readonly clock: Clock;
   readonly blocked: BlockedNodes;
   readonly watchdog: Pick<Watchdog, "ended">;
@@ -48,8 +48,8 @@ export type PlannedRun = EndedRun & WatchedRun;
 export class Confinement {
   readonly #options: ConfinementOptions;
   readonly #histories = new Map<string, MethodHistory>();
-  /** By scope, which is a label or a method: the wait for the turn, or `held`. */
-  readonly #turns = new Map<string, Promise<void> | "held">();
+  /** By scope, which is a label or a method: the wait for the lock, or `held`. */
+  readonly #locks = new Map<string, Promise<void> | "held">();
 
   constructor(options: ConfinementOptions) {
     this.#options = options;
@@ -89,16 +89,16 @@ export class Confinement {
     if (isPending && ((isSuspected && rests) || this.#blocksNode(scope, method)))
       throw busyError(method);
     // Otherwise a backlog of endless calls would block nodes long after its callers have left.
-    if ((last || waitedMs >= turnWaitMs) && hasLeft?.() === true) throw busyError(method);
-    if (waitedMs >= turnWaitMs + run.timeoutMs) {
+    if ((last || waitedMs >= lockWaitMs) && hasLeft?.() === true) throw busyError(method);
+    if (waitedMs >= lockWaitMs + run.timeoutMs) {
       if (isSuspected) throw busyError(method);
       return undefined;
     }
     // The nodes may differ in what they suspect, so all scopes of a method share one lock.
-    if (isSuspected || this.#turns.has(scope) || this.#blocksNode(scope))
-      this.#requireTurn(scope, method, run);
+    if (isSuspected || this.#locks.has(scope) || this.#blocksNode(scope))
+      this.#requireLock(scope, method, run);
     // During the block, the client may have retried this call at another node.
-    else if (rests && !isPending && !history.hasServed(label)) this.#requireTurn(scope, label, run);
+    else if (rests && !isPending && !history.hasServed(label)) this.#requireLock(scope, label, run);
     return undefined;
   }
 
@@ -112,28 +112,28 @@ export class Confinement {
     );
   }
 
-  #requireTurn(scope: string, lockName: string, run: PlannedRun): void {
-    const turn = this.#turns.get(scope) ?? this.#awaitTurn(scope, lockName, run);
-    if (turn === "held") return;
-    this.#turns.set(scope, turn);
-    throw new DeferredRun(turn);
+  #requireLock(scope: string, lockName: string, run: PlannedRun): void {
+    const lock = this.#locks.get(scope) ?? this.#awaitLock(scope, lockName, run);
+    if (lock === "held") return;
+    this.#locks.set(scope, lock);
+    throw new DeferredRun(lock);
   }
 
-  /** Also resolves without the turn, after the wait of a call. The turn lasts while the calls that have waited for it run. */
-  async #awaitTurn(
+  /** Also resolves without the lock, after the wait of a call. The lock lasts while the calls that have waited for it run. */
+  async #awaitLock(
     scope: string,
     lockName: string,
     { method, timeoutMs }: PlannedRun,
   ): Promise<void> {
     const { clock, kv } = this.#options;
-    const wait = turnWaitMs + (timeoutMs === Infinity ? 0 : timeoutMs);
+    const wait = lockWaitMs + (timeoutMs === Infinity ? 0 : timeoutMs);
     const endMs = clock.monotonicMs() + wait;
     const name = callsPrefix("turn") + createHash("sha256").update(lockName).digest("hex");
     let lock: Lock | null = null;
     try {
       do {
         try {
-          lock = await kv.lock(name, { ttl: turnTtl, wait });
+          lock = await kv.lock(name, { ttl: lockTtl, wait });
         } catch (error) {
           if (KvError.is(error, "conflict")) return;
           if (isOutage(error)) throw busyError(method);
@@ -142,15 +142,15 @@ export class Confinement {
         while (this.#blocksNode(scope) && clock.monotonicMs() < endMs) await delay(clock, lookMs);
         if (clock.monotonicMs() >= endMs) return;
       } while (lock?.signal.aborted === true);
-      this.#turns.set(scope, "held");
+      this.#locks.set(scope, "held");
     } finally {
-      if (this.#turns.get(scope) === "held") clock.soon(() => this.#endTurn(scope, lock));
-      else this.#endTurn(scope, lock);
+      if (this.#locks.get(scope) === "held") clock.soon(() => this.#endLock(scope, lock));
+      else this.#endLock(scope, lock);
     }
   }
 
-  #endTurn(scope: string, lock: Lock | null): void {
-    this.#turns.delete(scope);
+  #endLock(scope: string, lock: Lock | null): void {
+    this.#locks.delete(scope);
     // If that fails, the lock expires.
     void lock?.release().catch(() => null);
   }

@@ -56,7 +56,7 @@ export class JobLines {
     this.#lines.set(prefix, line.add(own));
     try {
       return await deliver(async (plan) => {
-        if (!(await this.#awaitTurn(prefix, own, plan))) throw new NotNext();
+        if (!(await this.#awaitPrevious(prefix, own, plan))) throw new NotNext();
         const revision =
           own.revision ??
           (await this.#writeJoined(own, plan)) ??
@@ -96,7 +96,7 @@ export class JobLines {
   }
 
   /** Resolves to true if the job before `job` is in its queue, or has failed for good. */
-  async #awaitTurn(prefix: string, job: BegunJob, plan: CallPlan): Promise<boolean> {
+  async #awaitPrevious(prefix: string, job: BegunJob, plan: CallPlan): Promise<boolean> {
     // A delivery may end or begin during the read.
     const begun = [...(this.#lines.get(prefix) ?? [])];
     for await (const record of this.#kv.list({

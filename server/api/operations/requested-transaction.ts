@@ -24,7 +24,7 @@ import {
   type TransactionWith,
 } from "../../store/format/transaction-json.ts";
 import type { NewJob } from "../../store/jobs.ts";
-import { firstTokenOf, putJobInTurn, type JobIds } from "../../store/new-jobs.ts";
+import { firstTokenOf, putJobInOrder, type JobIds } from "../../store/new-jobs.ts";
 import { objectValues } from "./input.ts";
 import { newJobFields, newJobOf } from "./job-fields.ts";
 import { appendStepOf, stepFields, stepProblem, type RequestedStep } from "./step-fields.ts";
@@ -155,7 +155,7 @@ export function withPutsOfJobs(
     operations.map((each) => {
       if (each.op === "putStep") return appendStepOf(each, { storedMs: wallMs, ...ofChildren });
       if (each.op !== "addJob") return each;
-      return putJobInTurn(each.queue, firstTokenOf(each, nowMs, ids), withParent(each));
+      return putJobInOrder(each.queue, firstTokenOf(each, nowMs, ids), withParent(each));
     });
   return { ...transaction, then: side(transaction.then), otherwise: side(transaction.otherwise) };
 }

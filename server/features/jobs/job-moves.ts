@@ -151,7 +151,7 @@ export function lastMoveOf(
 export function retryOf(
   queue: string,
   { token, state, found, clocks }: MovedJob & { readonly found: Row },
-  turn = 0,
+  ordinal = 0,
 ): TransactionCommand {
   const { id = "" } = partsOfToken(token) ?? {};
   const { priority = 0, retryMs = retryMsDefault } = state.failure ?? {};
@@ -167,7 +167,7 @@ export function retryOf(
   const key = jobValueKey(queue, id);
   const { value, contentType } = found;
   const lane = state.group === undefined ? logLane(priority) : laneOfGroup(state.group);
-  const to = tokenOf({ lane, dueMs: clocks.logMs, turn, id });
+  const to = tokenOf({ lane, dueMs: clocks.logMs, ordinal, id });
   // Only the state machine knows the end of a group. The condition below keeps the id free.
   const placing = { delayMs: 0, hasNewId: true };
   const puts: TransactionOperation[] =

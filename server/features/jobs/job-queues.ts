@@ -64,7 +64,7 @@ import {
   type TakenJob,
   type Taking,
 } from "../../store/jobs.ts";
-import { firstTokenOf, jobIdsOf, putJobInTurn } from "../../store/new-jobs.ts";
+import { firstTokenOf, jobIdsOf, putJobInOrder } from "../../store/new-jobs.ts";
 import type { Store } from "../../store/store.ts";
 import { addedAnswer } from "./added-jobs.ts";
 import { JobExchange, type AskedJobs, type Exchanged } from "./job-exchange.ts";
@@ -163,7 +163,7 @@ export class JobQueues {
 
   #additionOf(queue: string, jobs: readonly NewJob[]): TransactionCommand {
     const [nowMs, ids] = [this.#logMs, jobIdsOf(this.#node)];
-    const then = jobs.map((job) => putJobInTurn(queue, firstTokenOf(job, nowMs, ids), job));
+    const then = jobs.map((job) => putJobInOrder(queue, firstTokenOf(job, nowMs, ids), job));
     return { op: "transaction", conditions: [], then, otherwise: [] };
   }
 

@@ -45,8 +45,8 @@ const spareRows = 64;
 const againMs = 1_000;
 /** A search that waits for a wall time looks again after this time, because a clock may be corrected. */
 const wallCheckMs = 10_000;
-/** Takers that wake up in so many turns of the loop share a listing. */
-const sharedTurns = 8;
+/** Takers that wake up within this number of microtasks share a listing. */
+const sharedMicrotasks = 8;
 
 type Look = Result<{
   readonly rows: readonly Row[];
@@ -159,7 +159,7 @@ export class JobSearch {
   }
 
   async #lookSoon(queue: string): Promise<Look> {
-    for (let turn = 0; turn < sharedTurns; turn++) await Promise.resolve();
+    for (let microtask = 0; microtask < sharedMicrotasks; microtask++) await Promise.resolve();
     const takers = (this.#looks.get(queue)?.searches ?? 1) + (this.#takes.get(queue)?.size ?? 0);
     this.#looks.delete(queue);
     const wanted = Math.min(takers, defaultLimits.listRowsMax - spareRows);

@@ -54,7 +54,7 @@ import {
   firstTokenOf,
   idInKeys,
   jobIdsOf,
-  putJobInTurn,
+  putJobInOrder,
 } from "../../store/new-jobs.ts";
 import { occurrenceAfter, type Timing } from "./calendar.ts";
 import { findJob } from "./job-lookup.ts";
@@ -104,8 +104,8 @@ const pageRowsMax = 100;
 function stateBytesOf(schedule: StoredSchedule, heldMs: number | undefined): Uint8Array {
   const { name, timing, catchUp, overlap, lastId, job } = schedule;
   const own = { schedule: name, timing, catchUp, priority: job.options?.priority ?? 0 };
-  const turns = { overlap: overlap ? undefined : false, lastId, heldMs };
-  const state: JobState = { ...firstStateOf(job), ...own, ...turns };
+  const overlapping = { overlap: overlap ? undefined : false, lastId, heldMs };
+  const state: JobState = { ...firstStateOf(job), ...own, ...overlapping };
   return jobStateBytes(state);
 }
 
@@ -192,14 +192,14 @@ export async function addOccurrence(access: QueueAccess, token: string): Promise
     const { id = "" } = partsOfToken(token) ?? {};
     return replaceBy(stateAt(queue, id, wallMs + unreadableMs, state.row.value));
   }
-  const turn = await turnOf(access, schedule, nextMs);
-  const done = "ok" in turn ? turn : await replaceBy(...turn);
+  const planned = await occurrenceOperations(access, schedule, nextMs);
+  const done = "ok" in planned ? planned : await replaceBy(...planned);
   if (done.ok || done.code !== "no_space") return done;
   return replaceBy(stateOf(queue, schedule, wallMs + noSpaceMs));
 }
 
 /** The new state of a due schedule, and its job if it may add one. `nextMs` is the occurrence after the due one. */
-async function turnOf(
+async function occurrenceOperations(
   access: QueueAccess,
   schedule: StoredSchedule,
   nextMs: number,
@@ -216,7 +216,7 @@ async function turnOf(
   const moved = { ...schedule, nextMs, lastId: idInKeys(own.id) };
   return [
     stateOf(queue, moved, overlap ? undefined : neverMs),
-    putJobInTurn(queue, firstTokenOf(added, node.replica.logTime.ms, jobIdsOf(node)), added),
+    putJobInOrder(queue, firstTokenOf(added, node.replica.logTime.ms, jobIdsOf(node)), added),
   ];
 }
 

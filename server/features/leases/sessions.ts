@@ -3,13 +3,13 @@
  * watches (`SessionStore`):
  *
  *   - A lease is a row with a TTL. Other rows can belong to it, and are deleted when it ends.
- *   - A lock or an election is a queue of rows (`queue-turn.ts`). The first one is the holder or the leader. The
+ *   - A lock or an election is a queue of rows (`queue-wait.ts`). The first one is the holder or the leader. The
  *     revision that created a row is its *token*: it only grows, so it can fence off earlier holders.
  */
 
 import { notApplied, conflict, type Failure, type Result } from "../../store/failure.ts";
 import type { Abortable, OnceOptions } from "../../store/options.ts";
-import { turnOf, type QueuePlace, type SessionStore } from "./queue-turn.ts";
+import { waitInQueue, type QueuePlace, type SessionStore } from "./queue-wait.ts";
 import type { QueueWaits } from "./queue-waits.ts";
 import { stoppingFailure } from "../../replica/requests/failures.ts";
 import type {
@@ -157,7 +157,7 @@ export class StoreSessions implements SessionPort {
     if (ownTtlMs !== null && typeof ownTtlMs !== "number") return ownTtlMs;
     const isShared = lease !== null || once.idempotencyKey !== undefined;
     const place: QueuePlace = { queue, token, lease: joined.lease, ownTtlMs, isShared };
-    const turn = await turnOf(place, {
+    const end = await waitInQueue(place, {
       store,
       waits: this.#waits,
       waitMs,
@@ -165,10 +165,10 @@ export class StoreSessions implements SessionPort {
       gone,
       ended,
     });
-    if (typeof turn === "object") return turn;
-    if (turn === "late" || turn === "lost") return turn === "late" ? taken : lost;
+    if (typeof end === "object") return end;
+    if (end === "late" || end === "lost") return end === "late" ? taken : lost;
     const entered = { ok: true, token, lease: place.lease } as const;
-    return turn === "kept" ? { ...entered, isWaiting: true } : entered;
+    return end === "kept" ? { ...entered, isWaiting: true } : entered;
   }
 
   /** Marks the lease that is granted with the place. Both have the revision of the entry as their number. */

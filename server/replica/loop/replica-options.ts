@@ -44,7 +44,7 @@ export interface ReplicaOptions extends ReplicaPorts {
     Partial<
       Pick<
         SharedResources,
-        "diskRoom" | "conditions" | "hasSeveral" | "responses" | "snapshotTurns" | "traffic"
+        "diskRoom" | "conditions" | "hasSeveral" | "responses" | "snapshotPermits" | "traffic"
       >
     >;
   /** Has the timers of the ticks, and no others. Default: `clock`. */

@@ -4,7 +4,7 @@
  * - **Room.** A lane gets a frame only while it holds less than is free. So one lane takes about half of the room, and two take
  *   a third each (dynamic thresholds, Choudhury and Hahne 1998). Small frames have a room of their own, so that a lane that is
  *   full of entries still gets its heartbeats.
- * - **Turns.** In each round, a lane may send `turnBytes`. After a larger frame it waits for as many rounds (deficit round
+ * - **Order.** In each pass, a lane may send `quantumBytes`. After a larger frame it waits for as many passes (deficit round
  *   robin, Shreedhar and Varghese 1995).
  */
 
@@ -15,7 +15,7 @@ import { FrameQueue, frameBytesOf, type FramePieces } from "./frame-queue.ts";
 /** A Raft group, or one of the two lanes of the relay. */
 export type LaneName = number | "relay" | "relayParts";
 
-const turnBytes = 64 << 10;
+const quantumBytes = 64 << 10;
 const smallFrameBytesMax = 16 << 10;
 /** The memory that a frame takes besides its bytes. It limits the number of frames. */
 const overheadBytes = 256;
@@ -37,13 +37,13 @@ interface Lane {
   readonly frames: FrameQueue;
   readonly held: Rooms;
   /** The lane may send while this is positive. */
-  turnBytes: number;
+  creditBytes: number;
 }
 
 const roomOf = (bytes: number): keyof Rooms => (bytes <= smallFrameBytesMax ? "small" : "large");
 
 export class FairLanes {
-  /** In the order of their turns. An empty lane stays until its turn, so that it keeps its debt. */
+  /** In the order in which they send. An empty lane stays until it is the first, so that it keeps its debt. */
   readonly #lanes = new Map<LaneName, Lane>();
   /** The last frame may make it negative. Otherwise a frame of maximum size might never fit. */
   readonly #free: Rooms;
@@ -69,7 +69,12 @@ export class FairLanes {
     let lane = this.#lanes.get(name);
     if ((lane?.held[room] ?? 0) >= this.#free[room]) return false;
     if (lane === undefined) {
-      lane = { name, frames: new FrameQueue(), held: { small: 0, large: 0 }, turnBytes };
+      lane = {
+        name,
+        frames: new FrameQueue(),
+        held: { small: 0, large: 0 },
+        creditBytes: quantumBytes,
+      };
       this.#lanes.set(name, lane);
     }
     lane.frames.push(frame);
@@ -85,7 +90,7 @@ export class FairLanes {
   shift(): void {
     const lane = this.#next();
     const bytes = lane.frames.shift();
-    lane.turnBytes -= bytes;
+    lane.creditBytes -= bytes;
     this.#account(lane, bytes, -1);
     if (this.#count === 0) this.#lanes.clear();
   }
@@ -98,14 +103,14 @@ export class FairLanes {
     this.#bytes += sign * bytes;
   }
 
-  /** The lane whose turn it is. Some lane must have a frame. */
+  /** The lane that sends next. Some lane must have a frame. */
   #next(): Lane {
     for (;;) {
       const lane = must(this.#lanes.values().next().value, "a lane has a frame");
-      if (lane.turnBytes > 0 && lane.frames.count > 0) return lane;
+      if (lane.creditBytes > 0 && lane.frames.count > 0) return lane;
       this.#lanes.delete(lane.name);
-      if (lane.turnBytes > 0) continue;
-      lane.turnBytes += turnBytes;
+      if (lane.creditBytes > 0) continue;
+      lane.creditBytes += quantumBytes;
       this.#lanes.set(lane.name, lane);
     }
   }

@@ -1,7 +1,7 @@
 /** The caller's side of one exchange: it sends the request, and makes a result of what comes back. */
 
 import type { RelayAnswerHead } from "../../protocol/relay-message.ts";
-import type { AnswerTurn, AnswerTurns } from "./answer-turns.ts";
+import type { AnswerPermit, AnswerPermits } from "./answer-permits.ts";
 import { CollectedBody, RelayExchange } from "./exchange.ts";
 import {
   RelayBroken,
@@ -21,7 +21,7 @@ export interface RelayOrder {
 
 export interface RelayCallOptions {
   readonly order: RelayOrder;
-  readonly answers: AnswerTurns;
+  readonly answers: AnswerPermits;
   /** Called once, when the exchange is over. */
   readonly ended: () => void;
 }
@@ -29,7 +29,7 @@ export interface RelayCallOptions {
 interface Collecting {
   readonly head: RelayAnswerHead;
   readonly body: CollectedBody;
-  readonly turn: AnswerTurn;
+  readonly permit: AnswerPermit;
 }
 
 export class RelayCall extends RelayExchange {
@@ -95,9 +95,9 @@ export class RelayCall extends RelayExchange {
       this.hold.set(head.bodyBytes);
       this.grant(this.session.line.limits.windowBytes);
     };
-    const turn = { bytes: head.bodyBytes, begin };
-    this.#collecting = { head, body, turn };
-    this.#options.answers.add(turn);
+    const permit = { bytes: head.bodyBytes, begin };
+    this.#collecting = { head, body, permit };
+    this.#options.answers.add(permit);
   }
 
   /** The queue of the stream is the window: credit is given for what the reader has taken from it. */
@@ -178,7 +178,7 @@ export class RelayCall extends RelayExchange {
     order.signal.removeEventListener("abort", this.#onAbort);
     if (this.#collecting !== null) {
       this.hold.set(0);
-      answers.remove(this.#collecting.turn);
+      answers.remove(this.#collecting.permit);
     }
     this.#collecting = null;
     ended();

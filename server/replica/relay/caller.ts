@@ -8,7 +8,7 @@ import type {
   RelayRequestHead,
   RelayWelcome,
 } from "../../protocol/relay-message.ts";
-import { AnswerTurns } from "./answer-turns.ts";
+import { AnswerPermits } from "./answer-permits.ts";
 import { RelayCall, type RelayOrder } from "./call.ts";
 import type { RelayLine } from "./line.ts";
 import { RelayLoad } from "./load.ts";
@@ -34,7 +34,7 @@ const bytesOf = ({ request }: RelayOrder): number => headBytesOf(request) + requ
 export class RelayCaller {
   readonly #line: RelayLine;
   readonly #executors = new Map<NodeId, Executor>();
-  readonly #answers: AnswerTurns;
+  readonly #answers: AnswerPermits;
   /** No id is used twice, also in different sessions. So a late answer never meets another request. */
   #lastId = 0;
   readonly #load: RelayLoad;
@@ -43,7 +43,7 @@ export class RelayCaller {
   constructor(line: RelayLine) {
     this.#line = line;
     this.#load = new RelayLoad(line.limits);
-    this.#answers = new AnswerTurns(line.limits.answersBytesMax);
+    this.#answers = new AnswerPermits(line.limits.answersBytesMax);
   }
 
   get open(): number {

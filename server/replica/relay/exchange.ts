@@ -2,7 +2,7 @@
  * One side of an exchange. It sends one body and receives the other, and knows whether the other side goes on.
  *
  * A body begins in its head. Parts follow only as far as the other side has given credit. It gives none before it has the
- * head, so no part overtakes its head. Parts that overtake each other wait here for their turn.
+ * head, so no part overtakes its head. Parts that overtake each other wait here for the earlier parts.
  */
 
 import type { ExchangeProgress, RelayContent, RelayPart } from "../../protocol/relay-message.ts";

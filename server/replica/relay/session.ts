@@ -28,7 +28,7 @@ export class RelaySession<Exchange extends RelayExchange> {
   readonly isCaller: boolean;
   readonly exchanges = new Map<number, Exchange>();
   readonly #peer: NodeId;
-  /** Exchanges that wait for room in the outbox, in the order of their turns. */
+  /** Exchanges that wait for room in the outbox, in the order in which they will send. */
   readonly #blocked = new Set<RelayExchange>();
   #isRetryDue = false;
 

@@ -7,7 +7,7 @@
  *   - a *pool*   any replica may use what the others leave: waiting writes (`write-pool.ts`), responses, watchers, the history on disk,
  *                the room for backups (`disk-room.ts`)
  *   - a *part*   each replica gets an equal part, which changes with their number: caches and buffers (`limitsOfOne`)
- *   - a *turn*   one replica at a time sends a snapshot, and one receives one (`snapshot-turns.ts`)
+ *   - a *permit* one replica at a time sends a snapshot, and one receives one (`snapshot-permits.ts`)
  *
  * A replica that is alone has all of each limit.
  */
@@ -17,7 +17,7 @@ import type { Clock } from "../../ports.ts";
 import { ResponseBudget } from "../../store/response-budget.ts";
 import { NodeConditions } from "../condition/node-conditions.ts";
 import { DiskRoom, type DiskShare } from "./disk-room.ts";
-import { TurnQueue } from "./snapshot-turns.ts";
+import { PermitQueue } from "./snapshot-permits.ts";
 import { Traffic } from "./traffic.ts";
 import { WritePool } from "./write-pool.ts";
 
@@ -39,7 +39,7 @@ export class SharedResources {
   readonly traffic: Traffic = new Traffic();
   readonly diskRoom: DiskRoom;
   readonly responses: ResponseBudget;
-  readonly snapshotTurns: { readonly sending: TurnQueue; readonly receiving: TurnQueue };
+  readonly snapshotPermits: { readonly sending: PermitQueue; readonly receiving: PermitQueue };
   readonly #whole: Limits;
   readonly #sharers = new Set<Sharer>();
   #diskShares: readonly DiskShare[] = [];
@@ -53,10 +53,10 @@ export class SharedResources {
     this.writes = new WritePool(limits.pendingWriteBytesMax, () => this.#sharers.size);
     this.responses = new ResponseBudget(limits, clock);
     this.diskRoom = new DiskRoom(clock, () => this.#diskShares);
-    this.snapshotTurns = { sending: new TurnQueue(limits), receiving: new TurnQueue(limits) };
+    this.snapshotPermits = { sending: new PermitQueue(limits), receiving: new PermitQueue(limits) };
   }
 
-  /** A node without group 0 serves no keyspace, so the snapshots of that group wait for no turn. */
+  /** A node without group 0 serves no keyspace, so the snapshots of that group wait for no permit. */
   get ofFirstGroup(): Pick<
     SharedResources,
     "diskRoom" | "conditions" | "responses" | "traffic" | "writes"

@@ -29,7 +29,7 @@ import type { Snapshot } from "../../raft/message.ts";
 import type { Progress } from "../../raft/progress.ts";
 import type { SnapshotToInstall } from "../../raft/ready.ts";
 import type { SharedResources } from "../sharing/shared-resources.ts";
-import { SnapshotTurn, TurnQueue } from "../sharing/snapshot-turns.ts";
+import { SnapshotPermit, PermitQueue } from "../sharing/snapshot-permits.ts";
 import { SnapshotReceiver } from "./receiver.ts";
 import { Returns } from "./returns.ts";
 import { SnapshotSender, type SnapshotSenderOptions } from "./sender.ts";
@@ -57,7 +57,7 @@ export interface MaintenanceOptions
   /** The free space, and the free space below which the disk is low. */
   readonly disk: { readonly freeBytes: number; readonly neededBytes: number; readonly own: Room };
   /** Default: no other replica sends or receives snapshots. */
-  readonly shared?: Partial<Pick<SharedResources, "diskRoom" | "snapshotTurns">>;
+  readonly shared?: Partial<Pick<SharedResources, "diskRoom" | "snapshotPermits">>;
   readonly activity: PeerActivity;
   /** False if the entries that a member lacks need not be kept for it. */
   readonly keepsLogFor: (id: NodeId, progress: Progress) => boolean;
@@ -88,7 +88,7 @@ export class Maintenance {
   readonly #sender: SnapshotSender;
   readonly #receiver: SnapshotReceiver;
   readonly #returns: Returns;
-  readonly #turns: { readonly sending: SnapshotTurn; readonly receiving: SnapshotTurn };
+  readonly #permits: { readonly sending: SnapshotPermit; readonly receiving: SnapshotPermit };
   #syncedIndex = index(0);
   /** The newest `changedIndex`, and the time when it was first seen. */
   #idle = { index: index(0), sinceMs: 0 };
@@ -111,18 +111,18 @@ export class Maintenance {
     this.#options = options;
     const send = network.send.bind(network);
     const transfers = { store: snapshots, limits, clock, send, inform, warn };
-    const queues = options.shared?.snapshotTurns;
-    const turn = (queue = new TurnQueue(limits)): SnapshotTurn => new SnapshotTurn(queue);
-    this.#turns = { sending: turn(queues?.sending), receiving: turn(queues?.receiving) };
+    const queues = options.shared?.snapshotPermits;
+    const permit = (queue = new PermitQueue(limits)): SnapshotPermit => new SnapshotPermit(queue);
+    this.#permits = { sending: permit(queues?.sending), receiving: permit(queues?.receiving) };
     this.#receiver = new SnapshotReceiver({
       ...transfers,
-      turn: this.#turns.receiving,
+      permit: this.#permits.receiving,
       foundNoRoom: options.foundNoRoom,
       isNeeded: ({ lastIndex, lastTerm }) => options.raft.needsSnapshot(lastIndex, lastTerm),
     });
     this.#sender = new SnapshotSender({
       ...transfers,
-      turn: this.#turns.sending,
+      permit: this.#permits.sending,
       room: options.shared?.diskRoom,
       releaseSpace: options.releaseSpace,
       finished: (to, arrived) => options.raft.snapshotFinished(to, arrived),
@@ -290,8 +290,8 @@ export class Maintenance {
   /** Answers pending requests to compact the log, because the node stops. */
   close(): void {
     this.#isClosed = true;
-    this.#turns.sending.leave();
-    this.#turns.receiving.leave();
+    this.#permits.sending.leave();
+    this.#permits.receiving.leave();
     for (const { done } of this.#requests.splice(0)) done();
   }
 

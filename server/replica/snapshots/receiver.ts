@@ -7,7 +7,7 @@
  * and the next offer of the same snapshot is answered with the end of that part. The part is deleted when another snapshot
  * is offered, when the log no longer needs it, and after `snapshotResumeMs` without a transfer.
  *
- * Receiving needs the node's *turn*, which another replica may take away (`snapshot-turns.ts`).
+ * Receiving needs the node's *permit*, which another replica may take away (`snapshot-permits.ts`).
  */
 
 import type { SnapshotChunk, SnapshotOffer } from "../../protocol/peer-message.ts";
@@ -74,11 +74,11 @@ export class SnapshotReceiver {
   offer(from: NodeId, offer: SnapshotOffer, nowMs: number): void {
     const { term, lastIndex, lastTerm, configuration, id, bytes } = offer;
     const { inform, limits, store, warn } = this.#options;
-    this.#suspendWithoutTurn();
+    this.#suspendWithoutPermit();
     if (store.part?.id !== id) this.dropPart();
-    // The sender still has the snapshot, so the part must not expire while this replica waits for its turn.
+    // The sender still has the snapshot, so the part must not expire while this replica waits for its permit.
     this.#partSinceMs = null;
-    if (!this.#options.turn.take(nowMs)) {
+    if (!this.#options.permit.take(nowMs)) {
       this.#options.send(from, { type: "snapshotProgress", id, offset: 0, phase: "waiting" });
       return;
     }
@@ -111,7 +111,7 @@ export class SnapshotReceiver {
   }
 
   chunk(from: NodeId, { id, offset, data }: SnapshotChunk, nowMs: number): void {
-    this.#suspendWithoutTurn();
+    this.#suspendWithoutPermit();
     const incoming = this.#incoming;
     if (incoming?.from !== from || incoming.info.id !== id) {
       this.#options.send(from, { type: "snapshotProgress", id, offset: 0, phase: "refused" });
@@ -126,14 +126,14 @@ export class SnapshotReceiver {
     if (isNext && data.byteLength > 0 && (isInWindow || !store.hasWork)) {
       store.write(data);
       incoming.offset += data.byteLength;
-      this.#options.turn.keep(nowMs);
+      this.#options.permit.keep(nowMs);
     }
     if (!store.hasWork) this.#tell(incoming, nowMs);
   }
 
   /** Returns the message for the Raft core when the new state is complete. */
   tick(nowMs: number): { from: NodeId; message: Snapshot } | null {
-    this.#suspendWithoutTurn();
+    this.#suspendWithoutPermit();
     if (this.#incoming && nowMs >= this.#saveMs) this.#save();
     const incoming = this.#incoming;
     if (!incoming) {
@@ -203,13 +203,13 @@ export class SnapshotReceiver {
     this.#options.store.suspend();
   }
 
-  #suspendWithoutTurn(): void {
-    if (!this.#options.turn.isHeld) this.#suspend();
+  #suspendWithoutPermit(): void {
+    if (!this.#options.permit.isHeld) this.#suspend();
   }
 
   #leave(): void {
     this.#incoming = null;
-    this.#options.turn.leave();
+    this.#options.permit.leave();
   }
 
   #build(incoming: Incoming, nowMs: number): { from: NodeId; message: Snapshot } | null {
@@ -221,7 +221,7 @@ export class SnapshotReceiver {
       const built = store.build(bytesMax);
       return built === "more" && (--steps <= 0 || !store.hasWork) ? "paced" : built;
     });
-    this.#options.turn.keep(clock.monotonicMs());
+    this.#options.permit.keep(clock.monotonicMs());
     if (result === "built") return incoming;
     if (result !== "more" && result !== "paced") this.#fail(result);
     else if (!store.hasWork) this.#tell(incoming, nowMs);

@@ -10,7 +10,7 @@
  * If a transfer is interrupted, the snapshot is kept for `snapshotResumeMs`, so that the receiver can continue after the part
  * that it has saved.
  *
- * Making and sending need the node's *turn*, which another replica may take away (`snapshot-turns.ts`).
+ * Making and sending need the node's *permit*, which another replica may take away (`snapshot-permits.ts`).
  */
 
 import type { Limits } from "../../limits.ts";
@@ -22,13 +22,13 @@ import type { CatchUp } from "../../raft/catch-up.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
 import type { Snapshot } from "../../raft/message.ts";
 import type { DiskRoom } from "../sharing/disk-room.ts";
-import type { SnapshotTurn } from "../sharing/snapshot-turns.ts";
+import type { SnapshotPermit } from "../sharing/snapshot-permits.ts";
 
 export interface SnapshotSenderOptions extends Pick<ReplicaPorts, "inform" | "warn"> {
   readonly store: SnapshotStore;
   readonly limits: Limits;
   readonly clock: Clock;
-  readonly turn: SnapshotTurn;
+  readonly permit: SnapshotPermit;
   readonly room?: Pick<DiskRoom, "bytes" | "restoring"> | undefined;
   readonly send: (to: NodeId, message: PeerMessage) => boolean;
   /** Called when a transfer has ended. `arrived` is false if it was aborted. */
@@ -149,19 +149,19 @@ export class SnapshotSender {
    */
   want(to: NodeId, firstNeeded: Index, nowMs: number): Omit<Snapshot, "type" | "term"> | null {
     if (nowMs < (this.#withoutRoom.get(to)?.untilMs ?? 0)) return null;
-    const { store, turn } = this.#options;
-    this.#endWithoutTurn();
-    const hasTurn = turn.take(nowMs);
+    const { store, permit } = this.#options;
+    this.#endWithoutPermit();
+    const hasPermit = permit.take(nowMs);
     this.#isDelivered = false;
     const { newest } = store;
     if (newest && newest.lastIndex >= firstNeeded) {
       // The snapshot may still have to be compared before it is sent.
       this.#usedMs = nowMs;
-      if (!hasTurn) return null;
+      if (!hasPermit) return null;
       const { lastIndex, lastTerm, configuration } = newest;
       return { lastIndex, lastTerm, configuration };
     }
-    if (hasTurn) this.#isWanted = true;
+    if (hasPermit) this.#isWanted = true;
     return null;
   }
 
@@ -227,7 +227,7 @@ export class SnapshotSender {
       case "building":
         // All chunks have arrived, so none is sent again.
         transfer.movedMs = nowMs;
-        this.#options.turn.keep(nowMs);
+        this.#options.permit.keep(nowMs);
         this.#acknowledge(transfer, message.offset, nowMs);
         this.#fill();
         return;
@@ -240,7 +240,7 @@ export class SnapshotSender {
   /** Call only while this node leads. */
   tick(nowMs: number, writes: Pick<CatchUp, "bytesPerTick" | "isQuiet" | "isStrained">): void {
     const { limits } = this.#options;
-    this.#endWithoutTurn();
+    this.#endWithoutPermit();
     const leisureBytes = Math.min(limits.snapshotTickBytes, limits.snapshotLeisureBytes);
     this.#paceBytes = paceFactor * writes.bytesPerTick;
     const mayGrow = !writes.isStrained && this.#paceBytes < rarePart * leisureBytes;
@@ -287,7 +287,7 @@ export class SnapshotSender {
     this.#withoutRoom.clear();
     this.#lackedOwnRoom = false;
     this.#isWanted = false;
-    this.#options.turn.leave();
+    this.#options.permit.leave();
     if (this.pinnedIndex !== null) this.#options.store.discard();
   }
 
@@ -296,14 +296,14 @@ export class SnapshotSender {
     if (reason !== undefined && this.pinnedIndex !== null) this.#options.failed(null, reason);
     for (const to of this.#transfers.keys()) this.#finish(to, false);
     this.#isWanted = false;
-    this.#options.turn.leave();
+    this.#options.permit.leave();
     if (this.pinnedIndex !== null) this.#options.store.discard();
   }
 
-  /** If another replica has taken the turn away, ends all work. A complete snapshot is kept for the next turn. */
-  #endWithoutTurn(): void {
-    const { store, turn } = this.#options;
-    if (turn.isHeld) return;
+  /** If another replica has taken the permit away, ends all work. A complete snapshot is kept until the permit returns. */
+  #endWithoutPermit(): void {
+    const { store, permit } = this.#options;
+    if (permit.isHeld) return;
     for (const to of this.#transfers.keys()) this.#finish(to, false);
     this.#isWanted = false;
     if (store.makingIndex !== null) store.discard();
@@ -312,7 +312,7 @@ export class SnapshotSender {
   // ------------------------------------------------------------------ making
 
   #make(nowMs: number): void {
-    const { limits, releaseSpace, room, store, turn } = this.#options;
+    const { limits, releaseSpace, room, store, permit } = this.#options;
     if (store.makingIndex === null) {
       const isBusy = this.#transfers.size > 0 || nowMs < this.#notBeforeMs;
       if (!this.#isWanted || isBusy) return;
@@ -339,7 +339,7 @@ export class SnapshotSender {
       left.bytes -= bytesMax;
       return worked === "more" && (left.steps <= 0 || left.bytes <= 0) ? "paced" : worked;
     });
-    turn.keep(nowMs);
+    permit.keep(nowMs);
     if (result === "more" || result === "paced") return;
     if (result === "full") this.#failForRoom(nowMs);
     // This snapshot also serves followers that have asked while it was being made.
@@ -370,8 +370,8 @@ export class SnapshotSender {
 
   /** The receiver's node is busy with another snapshot. */
   #wait(transfer: Transfer, nowMs: number): void {
-    const { limits, turn } = this.#options;
-    if (!transfer.hasWaited) turn.keep(nowMs, 2 ** this.#waits++);
+    const { limits, permit } = this.#options;
+    if (!transfer.hasWaited) permit.keep(nowMs, 2 ** this.#waits++);
     transfer.hasWaited = true;
     transfer.isTaken = false;
     // The offer is repeated after one heartbeat, so that the receiver's node is not idle for long.
@@ -383,7 +383,7 @@ export class SnapshotSender {
     if (!transfer.isTaken || offset !== transfer.acknowledged) transfer.movedMs = nowMs;
     if (!transfer.isTaken || offset < transfer.acknowledged) transfer.sent = offset;
     if (offset > transfer.acknowledged || offset === transfer.info.bytes) this.#usedMs = nowMs;
-    if (!transfer.isTaken || offset > transfer.acknowledged) this.#options.turn.keep(nowMs);
+    if (!transfer.isTaken || offset > transfer.acknowledged) this.#options.permit.keep(nowMs);
     this.#waits = 0;
     transfer.isTaken = true;
     transfer.acknowledged = offset;
@@ -444,7 +444,7 @@ export class SnapshotSender {
 
   #finish(to: NodeId, arrived: boolean): void {
     this.#transfers.delete(to);
-    if (this.#transfers.size === 0 && !this.#isWanted) this.#options.turn.leave();
+    if (this.#transfers.size === 0 && !this.#isWanted) this.#options.permit.leave();
     this.#options.finished(to, arrived);
   }
 }

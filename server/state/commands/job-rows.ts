@@ -23,10 +23,10 @@
  * | `_rRANK.` | another priority. RANK is 000 for the highest one | clock of the log |
  * | `_rRANKw.` | not taken yet or suspended, and due at a date | wall clock |
  * | `_s.` | schedules. They have the rows of a job, but are never taken | wall clock |
- * | `_g.HASH.` | wait for their turn in a group (`jobs/job-groups.ts`) | clock of the log |
+ * | `_g.HASH.` | wait in a group (`jobs/job-groups.ts`) | clock of the log |
  *
- * The first token of a job is `TIME.TURN-ID` if its id alone would sort it before an earlier job of
- * the same millisecond (`jobs/job-turn.ts`). The *turn* has 14 digits too, because clients find the id after 14 digits.
+ * The first token of a job is `TIME.ORDINAL-ID` if its id alone would sort it before an earlier job of
+ * the same millisecond (`jobs/job-ordinals.ts`). The *ordinal* has 14 digits too, because clients find the id after 14 digits.
  *
  * Taking a job moves the key of its state to the end of the lease, so the job of a dead worker becomes due again without a
  * timer.
@@ -121,7 +121,7 @@ export const retriesMax = 64;
 const timeDigits = 14;
 const tokenForm =
   /^(?:_s\.|_g\.[\da-f]{32}\.|_r(?:[01]\d\d|200)w?\.)?\d{14}(?:\.(?!0{14})\d{14})?-[\w-]{1,64}$/;
-export const turnMax = 10 ** timeDigits - 1;
+export const ordinalMax = 10 ** timeDigits - 1;
 
 /** The time in the key of a job or a schedule that no time makes due. */
 export const neverMs = 10 ** timeDigits - 1;
@@ -162,15 +162,17 @@ function digitsOf(number: number): string {
 export const jobToken = (dueMs: number, id: string, lane = ""): string =>
   `${lane}${digitsOf(dueMs)}-${id}`;
 
-export const tokenOf = ({ lane, dueMs, turn, id }: TokenParts): string =>
-  turn === 0 ? jobToken(dueMs, id, lane) : `${lane}${digitsOf(dueMs)}.${digitsOf(turn)}-${id}`;
+export const tokenOf = ({ lane, dueMs, ordinal, id }: TokenParts): string =>
+  ordinal === 0
+    ? jobToken(dueMs, id, lane)
+    : `${lane}${digitsOf(dueMs)}.${digitsOf(ordinal)}-${id}`;
 
 export interface TokenParts {
   readonly lane: string;
   /** On the clock of the lane. */
   readonly dueMs: number;
-  /** Sorts the jobs of one millisecond. 0 if the token has no turn. */
-  readonly turn: number;
+  /** Sorts the jobs of one millisecond. 0 if the token has no ordinal. */
+  readonly ordinal: number;
   /** The id in the keys of the job. */
   readonly id: string;
 }
@@ -181,11 +183,11 @@ export function partsOfToken(token: string): TokenParts | null {
   if (!tokenForm.test(token)) return null;
   const dash = token.indexOf("-");
   const start = token.startsWith("_") ? token.indexOf(".", isInGroupLane(token) ? 3 : 0) + 1 : 0;
-  const turn = dash === start + timeDigits ? 0 : numberAt(token, dash - timeDigits);
+  const ordinal = dash === start + timeDigits ? 0 : numberAt(token, dash - timeDigits);
   return {
     lane: token.slice(0, start),
     dueMs: numberAt(token, start),
-    turn,
+    ordinal,
     id: token.slice(dash + 1),
   };
 }
@@ -202,8 +204,8 @@ export function jobOfKey(key: string): (TokenParts & { readonly queue: string })
   const at = mayBeJobState(key) ? key.lastIndexOf("/due/") : -1;
   const parts = at > 0 ? partsOfToken(key.slice(at + "/due/".length)) : null;
   if (parts === null) return null;
-  const { lane, dueMs, turn, id } = parts;
-  return { queue: key.slice(0, at), lane, dueMs, turn, id };
+  const { lane, dueMs, ordinal, id } = parts;
+  return { queue: key.slice(0, at), lane, dueMs, ordinal, id };
 }
 
 /** The token of the same job with the same priority, due at a time of the log. */

@@ -70,7 +70,7 @@ const operationCodes = [
   "holdDates",
   "resumeDates",
   "cancelJob",
-  "putJobInTurn",
+  "putJobInOrder",
   "appendStep",
 ] as const;
 
@@ -272,7 +272,7 @@ function codeNameOf(operation: TransactionOperation): (typeof operationCodes)[nu
   if (op === "touch" && operation.ttlMs === undefined)
     return operation.expiresAtMs === undefined ? "touchWithNone" : "touchWithDate";
   if (op === "nextJobs" && operation.wallMs !== undefined) return "nextJobsAt";
-  if (op === "putJob" && operation.placing !== undefined) return "putJobInTurn";
+  if (op === "putJob" && operation.placing !== undefined) return "putJobInOrder";
   return op;
 }
 
@@ -457,7 +457,7 @@ function readOperation(reader: Reader): TransactionOperation | null {
       return op === "nextJobs" ? step : { ...step, wallMs: reader.count() };
     }
     case "putJob":
-    case "putJobInTurn": {
+    case "putJobInOrder": {
       const [queue, token, state] = [readKey(reader), readJobToken(reader), readJobState(reader)];
       const { value, contentType } = readContent(reader);
       if (op === "putJob") return { op, queue, token, state, value, contentType };

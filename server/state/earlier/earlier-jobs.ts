@@ -17,7 +17,7 @@ export function earlierJobRules(newest: JobRules, has: (feature: Feature) => boo
   let rules = newest;
   if (!has("step-records")) rules = beforeSteps(rules);
   if (!has("job-groups")) rules = beforeGroups(rules);
-  if (!has("job-turns")) rules = beforeTurns(rules);
+  if (!has("job-turns")) rules = beforeJobTurns(rules);
   if (!has("job-options")) rules = beforeOptions(rules);
   return rules;
 }
@@ -51,14 +51,14 @@ const beforeGroups = (later: JobRules): JobRules => ({
 const withoutGroup = (state: JobState): JobState =>
   state.group === undefined ? state : { ...state, group: undefined, groupMax: undefined };
 
-/** A key with a turn is no job. No id is reused, no concurrency limited, no schedule held, and no lost lease counted. */
-const beforeTurns = (later: JobRules): JobRules => ({
+/** A key with an ordinal is no job. No id is reused, no concurrency limited, no schedule held, and no lost lease counted. */
+const beforeJobTurns = (later: JobRules): JobRules => ({
   ...later,
   observersOf: lacking(later, { taken: null, held: null }),
-  isIndexed: (parts) => parts.turn === 0 && later.isIndexed(parts),
+  isIndexed: (parts) => parts.ordinal === 0 && later.isIndexed(parts),
   finishesFirst: false,
   tokenToAdd: (_, { token }) => token,
-  canTake: ({ turn }) => turn === 0,
+  canTake: ({ ordinal }) => ordinal === 0,
   concurrencyOf: () => null,
   takenBytes: (state) =>
     jobStateBytes({ ...takenState(state), errorDetail: undefined, lostLeases: undefined }),

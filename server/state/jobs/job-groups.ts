@@ -32,7 +32,7 @@ import type { Row } from "../commands/row.ts";
 import type { RowReader, Rows } from "../rows/rows.ts";
 import type { DueJob } from "./due-jobs.ts";
 import { jobStateIn } from "./job-state.ts";
-import { JobTurns } from "./job-turn.ts";
+import { JobOrdinals } from "./job-ordinals.ts";
 import type { QueuedJob } from "./taken-jobs.ts";
 
 export const groupIndexPrefix = "\0group/";
@@ -125,7 +125,7 @@ export class JobGroups {
   readonly #groups = new Map<string, Group>();
   /** The groups that may have a job to release, in the order of their changes. */
   readonly #touched = new Set<Group>();
-  readonly #turns = new JobTurns();
+  readonly #ordinals = new JobOrdinals();
 
   constructor(rows: IndexedRows) {
     this.#rows = rows;
@@ -174,7 +174,7 @@ export class JobGroups {
 
   #release(group: Group, { row, parts: waiting }: DueJob, revision: Index): DueJob {
     const [rows, { queue }] = [this.#rows, group];
-    const job = this.#turns.place(rows, { queue, lane: "", dueMs: rows.timeMs, id: waiting.id });
+    const job = this.#ordinals.place(rows, { queue, lane: "", dueMs: rows.timeMs, id: waiting.id });
     const front = { from: tokenOfDueKey(queue, row.key), to: tokenOf(job) };
     const moved = { key: dueKey(queue, front.to), value: row.value, contentType: row.contentType };
     rows.remove(row.key, undefined, { queue, ...waiting });

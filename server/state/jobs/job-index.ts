@@ -15,7 +15,7 @@ import {
   duePrefix,
   isInGroupLane,
   jobOfKey,
-  turnMax,
+  ordinalMax,
   type TokenParts,
 } from "../commands/job-rows.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
@@ -92,7 +92,7 @@ export class IndexedJobs extends RowsLayer {
 
   #jobOf(key: string, known: QueuedJob | undefined): QueuedJob | null {
     // A time with too many digits gives no token.
-    const job = known !== undefined && known.dueMs <= turnMax ? known : jobOfKey(key);
+    const job = known !== undefined && known.dueMs <= ordinalMax ? known : jobOfKey(key);
     return job !== null && this.#rules.isIndexed(job) ? job : null;
   }
 
@@ -184,10 +184,10 @@ export function removeState(rows: Rows, job: QueuedJob | undefined, key: string)
 export const releaseGroups = (rows: Rows, revision: Index): readonly DueJob[] =>
   rows instanceof IndexedJobs ? rows.releaseGroups(revision) : [];
 
-export const queued = (queue: string, { lane, dueMs, turn, id }: TokenParts): QueuedJob => ({
+export const queued = (queue: string, { lane, dueMs, ordinal, id }: TokenParts): QueuedJob => ({
   queue,
   lane,
   dueMs,
-  turn,
+  ordinal,
   id,
 });

@@ -71,7 +71,7 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: JobEntr
     const token = jobToken(dueMs, parts.id, lane);
     const moved = { key: dueKey(queue, token), value: state, contentType: "application/json" };
     removeState(rows, queued(queue, parts), row.key);
-    putState(rows, { queue, lane, dueMs, turn: 0, id: parts.id }, moved, revision);
+    putState(rows, { queue, lane, dueMs, ordinal: 0, id: parts.id }, moved, revision);
     taken.push(token);
     if (isSuspect(before)) suspects.push(token);
   }

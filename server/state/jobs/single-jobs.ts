@@ -24,7 +24,7 @@ import { tokenAfterRelease } from "./job-groups.ts";
 import { indexKeyOf, queued, removeState, tokenInIndex } from "./job-index.ts";
 import type { JobEntry } from "./job-rules.ts";
 import { keptMsOf } from "./job-state.ts";
-import type { JobTurns } from "./job-turn.ts";
+import type { JobOrdinals } from "./job-ordinals.ts";
 import { deferReport } from "./late-ends.ts";
 import { endWithResult, reportToParent } from "./step-records.ts";
 import type { Rows } from "../rows/rows.ts";
@@ -41,7 +41,7 @@ export const keysOfId = (queue: string, id: string): string[] => [
 export function putJob(
   rows: Rows,
   operation: PutJobOperation,
-  { revision, rules, turns }: JobEntry & { readonly turns: JobTurns },
+  { revision, rules, ordinals }: JobEntry & { readonly ordinals: JobOrdinals },
 ): TransactionOperationResult {
   const { op, queue, state, value, contentType, placing } = operation;
   const asked = must(partsOfToken(operation.token), "the codec has checked the token");
@@ -51,7 +51,7 @@ export function putJob(
   if (!isFree) return { op, token: operation.token, isAdded: false };
   // A job that has ended in this entry may have passed on its id, and still has its pages.
   if (placing?.hasNewId !== true) rules.removePages(rows, queue, asked.id);
-  const token = turns.next(rows, operation, asked);
+  const token = ordinals.next(rows, operation, asked);
   rows.put({ key: jobValueKey(queue, asked.id), value, contentType }, revision);
   rows.put({ key: dueKey(queue, token), value: state, contentType: json }, revision);
   return { op, token, isAdded: true };

@@ -16,7 +16,7 @@ import { areEqualBytes, valueBytesMax, type Row } from "../commands/row.ts";
 import { heldDatesKey, holderToken } from "../rows/hidden-rows.ts";
 import { areDatesHeld } from "./expire.ts";
 import { integerBytes, integerOfBytes, isInteger } from "../commands/integer.ts";
-import { JobTurns } from "../jobs/job-turn.ts";
+import { JobOrdinals } from "../jobs/job-ordinals.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import { hasRoomFor, runOnLeases, tooManyDeadlines } from "./lease-operations.ts";
 import { queueOfFailure } from "../rows/job-ends.ts";
@@ -190,7 +190,7 @@ class Run {
   readonly #countsKeys: boolean;
   readonly #rules: Rules;
   /** Null unless the last operation was `putJob`. */
-  #turns: JobTurns | null = null;
+  #ordinals: JobOrdinals | null = null;
   #deletesLeft = rangeRowsMax;
   #readsLeft = rangeRowsMax;
 
@@ -205,7 +205,7 @@ class Run {
 
   do(operation: TransactionOperation): TransactionOperationResult | Failed {
     const { op } = operation;
-    if (op !== "putJob") this.#turns = null;
+    if (op !== "putJob") this.#ordinals = null;
     switch (op) {
       case "put":
         return this.#put(operation);
@@ -256,7 +256,7 @@ class Run {
       case "nextJobs":
         return nextJobs(this.#rows, operation, this.#jobEntry);
       case "putJob": {
-        const step = { ...this.#jobEntry, turns: (this.#turns ??= new JobTurns()) };
+        const step = { ...this.#jobEntry, ordinals: (this.#ordinals ??= new JobOrdinals()) };
         if (operation.placing?.hasNewId) return putJob(this.#rows, operation, step);
         const token = step.rules.tokenToAdd(this.#rows, operation, step.rules);
         return putJob(this.#rows, { ...operation, token }, step);

@@ -54,7 +54,7 @@ import { jobKillers } from "./programs/queues/killers.ts";
 import { jobHandovers, jobOrder } from "./programs/queues/order.ts";
 import { jobSchedules } from "./programs/queues/schedules.ts";
 import { jobSteps } from "./programs/queues/steps.ts";
-import { jobTurns } from "./programs/queues/turns.ts";
+import { jobTurns } from "./programs/queues/job-turns.ts";
 import { seriesCounters } from "./programs/series.ts";
 import { waitingGets } from "./programs/waits.ts";
 import { watchFollower } from "./programs/watches.ts";

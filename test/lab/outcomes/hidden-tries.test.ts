@@ -34,9 +34,9 @@ for (const header of ["passes", "drops"]) {
 }
 
 test("a write that is rejected after a kept connection has lost it is unknown", async () => {
-  const server = new RawServer((request, turn) => {
-    if (turn === 1) return rawEntry("1");
-    return turn === 2 ? lost(request) : rawProblem(403, "forbidden", { outcome: "not_applied" });
+  const server = new RawServer((request, nth) => {
+    if (nth === 1) return rawEntry("1");
+    return nth === 2 ? lost(request) : rawProblem(403, "forbidden", { outcome: "not_applied" });
   });
   const kv = connect(await server.listen(), { discover: false });
   try {

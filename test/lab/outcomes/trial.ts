@@ -38,17 +38,17 @@ type ClientOptions = NonNullable<Parameters<typeof relayedClient>[2]>;
 
 const noConnection = (): Promise<Response> => Promise.reject(new TypeError("connect ECONNREFUSED"));
 
-/** `turn` counts the later requests from 1. Null passes the request on. */
+/** `nth` counts the later requests from 1. Null passes the request on. */
 const laterFaults = {
   "no fault": () => null,
   "no connection": noConnection,
   "a closed client": noConnection,
-  "one response, and no connection": (turn) => (turn === 1 ? null : noConnection()),
-  "an expired token": (turn) => (turn === 1 ? refusal(401, "unauthorized") : noConnection()),
+  "one response, and no connection": (nth) => (nth === 1 ? null : noConnection()),
+  "an expired token": (nth) => (nth === 1 ? refusal(401, "unauthorized") : noConnection()),
   "a lost right": () => refusal(403, "forbidden"),
   overload: () => refusal(429, "overloaded"),
   "an older node": () => refusal(404, "not_found"),
-} satisfies Record<string, (turn: number) => Promise<Response> | null>;
+} satisfies Record<string, (nth: number) => Promise<Response> | null>;
 
 interface RequestFault {
   /** The number of requests that reach the nodes before `later` begins. */
@@ -104,11 +104,11 @@ async function runTrial(
     // The simulated cluster has no tokens.
     Reflect.deleteProperty(request.headers ?? {}, "Authorization");
     if (!isCalling || request.path.endsWith("/readyz")) return send();
-    const turn = ++requests - fault.after;
-    const failure = turn > 0 ? laterFaults[fault.later](turn) : null;
+    const nth = ++requests - fault.after;
+    const failure = nth > 0 ? laterFaults[fault.later](nth) : null;
     const response = await (failure ?? relay?.(request, send) ?? send());
-    if (turn === 0 && fault.later === "a closed client") kv.close();
-    if (turn === 0 && fault.isLost) throw new TypeError("read ECONNRESET");
+    if (nth === 0 && fault.later === "a closed client") kv.close();
+    if (nth === 0 && fault.isLost) throw new TypeError("read ECONNRESET");
     return response;
   };
   const token = (): string => `token-${tokens++}`;

@@ -233,7 +233,7 @@ for (const place of [{}, { keyspace: { shards: 3 } }]) {
     simulate({ objects: [show], seeds: 1, ...place }, async (lab) => {
       const counts: number[] = [];
       const calls = lab.times(4, async () => {
-        for (let turn = 0; turn < 12; turn++) counts.push(await lab.kv.remote(show, "ada").add(1));
+        for (let nth = 0; nth < 12; nth++) counts.push(await lab.kv.remote(show, "ada").add(1));
       });
       while (counts.length < 10) await lab.sleep(1);
       const { leader } = "keyspace" in place ? lab.shardOf("show/ada") : lab;

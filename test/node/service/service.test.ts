@@ -149,7 +149,7 @@ scenario("a client without a node runs the methods of an object itself", async (
   assert.is(await own.get(), count);
 });
 
-scenario("a node that is slower than the others gets its turn", async () => {
+scenario("a node that is slower than the others gets the lock", async () => {
   const { leaderId } = await service().kv.status();
   assert.ok(leaderId !== null);
   const visits = started().nodes.map((node) => ({ id: node.id, of: node.get(counter, "busy") }));
@@ -166,7 +166,7 @@ scenario("a node that is slower than the others gets its turn", async () => {
   const others = visits.filter((each) => !leading.includes(each));
   await Promise.all(
     others.map(async ({ of }) => {
-      for (let turn = 0; turn < 5; turn++) await add(of);
+      for (let nth = 0; nth < 5; nth++) await add(of);
     }),
   );
   over.abort();

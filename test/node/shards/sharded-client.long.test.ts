@@ -103,13 +103,13 @@ scenario("under 1 % of the requests are relayed, also after shards have moved", 
 });
 
 scenario("all calls work behind one address, and in the process of a node", async (scope) => {
-  let turn = 0;
+  let nth = 0;
   const balanced = connect("balancer:80", {
     keyspace: "shop",
     timeout: "1m",
     fetch: (url, init) => {
       const { host, pathname, search } = new URL(url);
-      if (host === "balancer") return fetch(originOf((turn++ % 3) + 1) + pathname + search, init);
+      if (host === "balancer") return fetch(originOf((nth++ % 3) + 1) + pathname + search, init);
       throw new TypeError("fetch failed", { cause: new Error("connect ECONNREFUSED") });
     },
   });

@@ -27,8 +27,8 @@ const isRenewal = ({ path }: FakeRequest): boolean => path === "/v1/leases/7/kee
 /** A server that gives the lock, and whose other answers are `others`. */
 const giving =
   (others: Handler): Handler =>
-  (asked, turn) =>
-    isEntering(asked) ? entered() : others(asked, turn);
+  (asked, nth) =>
+    isEntering(asked) ? entered() : others(asked, nth);
 
 test("a lock is kept alive until it is released by its token, and then no more", async () => {
   const { kv, asked } = fakeClient(giving(() => json({ released: true })));
@@ -103,10 +103,10 @@ test("closing the client loses its locks", async () => {
 });
 
 test("a lost answer is asked for again under the same key, a lost place under another", async () => {
-  const { kv, asked } = fakeClient((question, turn) => {
+  const { kv, asked } = fakeClient((question, nth) => {
     if (!isEntering(question)) return json({});
-    if (turn === 1) return Promise.reject(new TypeError("the connection was reset"));
-    return turn === 2 ? problem(409, "conflict") : entered();
+    if (nth === 1) return Promise.reject(new TypeError("the connection was reset"));
+    return nth === 2 ? problem(409, "conflict") : entered();
   });
   await (await kv.lock("a")).release();
   const keys = asked.filter(isEntering).map(({ headers }) => headers.get("idempotency-key"));
@@ -119,9 +119,9 @@ const bodyOf = ({ body }: FakeRequest): unknown => JSON.parse(body);
 
 test("a wait that is longer than a request goes on with the same place", async () => {
   const kept = (): Response => json({ name: "a", token: 7, lease: 7 }, 202);
-  const { kv, asked } = fakeClient((question, turn) => {
+  const { kv, asked } = fakeClient((question, nth) => {
     if (!isEntering(question)) return json({});
-    return turn < 3 ? kept() : entered();
+    return nth < 3 ? kept() : entered();
   });
   const lock = await kv.lock("a", { ttl: "9s" });
   assert.equal([lock.token, lock.lease], [7, 7]);
@@ -136,11 +136,11 @@ test("a wait that is longer than a request goes on with the same place", async (
 
 test("a place that was kept is given up with the wait, and taken anew where its lease has ended", async () => {
   const given = new AbortController();
-  const { kv, asked } = fakeClient((question, turn) => {
+  const { kv, asked } = fakeClient((question, nth) => {
     if (!isEntering(question)) return json({});
-    if (turn === 2) return problem(404, "not_found", { field: "lease" });
-    if (turn === 4) given.abort();
-    return json({ name: "a", token: turn, lease: turn }, 202);
+    if (nth === 2) return problem(404, "not_found", { field: "lease" });
+    if (nth === 4) given.abort();
+    return json({ name: "a", token: nth, lease: nth }, 202);
   });
   const error: unknown = await kv
     .lock("a", { signal: given.signal })
@@ -183,8 +183,8 @@ test("a limit of the cluster ends the wait at once", async () => {
 
 test("a lock that is given while the wait is aborted is released", async () => {
   const stop = new AbortController();
-  const { kv, asked } = fakeClient((question, turn) => {
-    if (turn > 1) return isEntering(question) ? entered() : json({});
+  const { kv, asked } = fakeClient((question, nth) => {
+    if (nth > 1) return isEntering(question) ? entered() : json({});
     queueMicrotask(() => stop.abort());
     return new Promise(() => {});
   });

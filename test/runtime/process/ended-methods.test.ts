@@ -109,7 +109,7 @@ test("a variable takes precedence, and wrong settings are rejected by name", () 
   assert.throws(() => object("x", {}, {}, { earlyEnd: true } as never), /no option `earlyEnd`/);
 });
 
-scenario("above a quota, a suspected method still gets its turn", async (scope) => {
+scenario("above a quota, a suspected method still gets the lock", async (scope) => {
   const service = await serveAlone(scope, [top], { keyspace: "shop" });
   const headers = { "Content-Type": "application/json" };
   const body = JSON.stringify({ name: "shop", replicas: 1, maxBytes: 1 << 20 });

@@ -18,7 +18,7 @@ const dayMs = 86_400_000;
 const lookMs = 10_000;
 
 /** Time passes only when the test says so. */
-class Turns implements Clock {
+class ManualClock implements Clock {
   nowMs = Date.UTC(2030, 0, 1);
   readonly #timers: { readonly everyMs: number; readonly run: () => void }[] = [];
 
@@ -62,8 +62,8 @@ function store({ certificate, key }: KeyPair): void {
   writeFileSync(files.key, key, { mode: 0o600 });
 }
 
-function opened(days: number): { clock: Turns; lines: string[]; served: CertificateFiles } {
-  const clock = new Turns();
+function opened(days: number): { clock: ManualClock; lines: string[]; served: CertificateFiles } {
+  const clock = new ManualClock();
   const lines: string[] = [];
   store(pairUntil(clock.nowMs + days * dayMs));
   const write = (text: string): void => void lines.push(text);

@@ -18,7 +18,7 @@ import { stopTime } from "../../fake-time.ts";
 import { untilHolds } from "../../server/until-holds.ts";
 
 async function withServer(
-  answer: (request: ServedRequest, turn: number) => RawAnswer,
+  answer: (request: ServedRequest, nth: number) => RawAnswer,
   run: (kv: Client, server: RawServer, address: string) => Promise<void>,
   options: ConnectOptions = {},
 ): Promise<void> {
@@ -67,8 +67,8 @@ test("calls at the same time have connections of their own, and keep them", () =
 test("of many calls at the same time, 256 have connections over sockets", () => {
   const all = Promise.withResolvers<void>();
   return withServer(
-    (_, turn) => {
-      if (turn >= 260) all.resolve();
+    (_, nth) => {
+      if (nth >= 260) all.resolve();
       return null;
     },
     async (kv, server) => {
@@ -136,8 +136,8 @@ test("a connection that breaks before, in or behind the head leads to another tr
     `${head}Content-Length: 5\r\n\r\nhel`,
   ];
   for (const part of cut) {
-    const breaks = ({ socket }: ServedRequest, turn: number): RawAnswer => {
-      if (turn > 1) return rawEntry("hello");
+    const breaks = ({ socket }: ServedRequest, nth: number): RawAnswer => {
+      if (nth > 1) return rawEntry("hello");
       socket.end(part, "latin1");
       return null;
     };
@@ -166,7 +166,7 @@ test("a connection that breaks before, in or behind the head leads to another tr
 test("a request that meets a connection that the server has just closed is sent again at once", async () => {
   const events: (number | null)[] = [];
   await withServer(
-    (request, turn) => (turn > 1 && request.connection === 1 ? lost(request) : rawEntry("v")),
+    (request, nth) => (nth > 1 && request.connection === 1 ? lost(request) : rawEntry("v")),
     async (kv, server) => {
       await kv.put("a", "1");
       await kv.put("a", "2");
@@ -179,7 +179,7 @@ test("a request that meets a connection that the server has just closed is sent 
     { onRequest: ({ status }) => events.push(status) },
   );
   await withServer(
-    (request, turn) => (turn > 1 && request.connection === 1 ? lost(request) : rawEntry("v")),
+    (request, nth) => (nth > 1 && request.connection === 1 ? lost(request) : rawEntry("v")),
     async (kv, server) => {
       await kv.put("a", "1");
       assert.is((await kvErrorOf(kv.put("a", "2"))).outcome, "unknown");
@@ -210,10 +210,10 @@ test("a connection that was free for 30 seconds is not used again", () =>
 
 test("refusals are judged as those over fetch, and not asked for twice", () =>
   withServer(
-    ({ line }, turn) => {
+    ({ line }, nth) => {
       if (line === "GET /v1/kv/none") return rawProblem(404, "not_found");
       if (line.startsWith("GET")) return rawProblem(400, "bad_request", { field: "level" });
-      return turn === 1
+      return nth === 1
         ? rawProblem(503, "no_leader", { outcome: "not_applied" })
         : rawProblem(412, "condition_failed", { outcome: "not_applied", revision: 3 });
     },

@@ -13,7 +13,7 @@ const silent = (): Promise<never> => new Promise(() => {});
 const isFirst = ({ origin }: { readonly origin: string }): boolean => origin === "http://one:1";
 const once = { eachNodeOnce: true, discover: false } as const;
 
-test("with each node asked once, a frozen node costs one turn, and its request goes on", async () => {
+test("with each node asked once, a frozen node costs one head start, and its request goes on", async () => {
   const answers: (() => void)[] = [];
   const slow: Handler = (asked) =>
     isFirst(asked)
@@ -117,12 +117,12 @@ test("a refusal that depends on the node leaves open what another one has done",
 test("a watch that was open waits for a node that may remember more", async () => {
   const put = (revision: number) => ({ type: "put", key: "k", value: "v", revision, last: true });
   const compacted = () => problem(410, "compacted", { oldestRevision: 90 });
-  let turns = 0;
+  let requestCount = 0;
   const { kv } = fakeClient((asked) => {
     if (isFirst(asked)) return compacted();
-    turns++;
-    if (turns === 2) return "refused";
-    return lines(put(turns + 4));
+    requestCount++;
+    if (requestCount === 2) return "refused";
+    return lines(put(requestCount + 4));
   });
   const got: number[] = [];
   for await (const { revision } of kv.watch({ prefix: "", since: 4 })) {

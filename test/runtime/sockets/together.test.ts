@@ -11,7 +11,7 @@ import type { RawAnswer, ServedRequest } from "../../client/raw-server.ts";
 import { stopTime } from "../../fake-time.ts";
 import { untilHolds } from "../../server/until-holds.ts";
 
-type Answering = (request: ServedRequest, turn: number, store: BatchStore) => RawAnswer;
+type Answering = (request: ServedRequest, nth: number, store: BatchStore) => RawAnswer;
 
 const answering: Answering = (request, _, store) => store.answer(request);
 
@@ -27,7 +27,7 @@ async function withBatches(
   options: ConnectOptions = {},
 ): Promise<void> {
   const store = new BatchStore();
-  const server = new RawServer((request, turn) => answer(request, turn, store));
+  const server = new RawServer((request, nth) => answer(request, nth, store));
   const kv = connect(await server.listen(), { discover: false, timeout: 60_000, ...options });
   try {
     await run({ kv, server, store });
@@ -152,9 +152,9 @@ test("while four requests have no answer, calls gather for the next one", async 
   await withBatches(
     async ({ kv, server, store }) => {
       const writing: Promise<unknown>[] = [];
-      for (let turn = 0; turn < 10; turn++) {
-        writing.push(kv.put(`${turn}`, "v"), kv.put(`${turn}.`, "v"));
-        await until(() => held.length > Math.min(turn, 3));
+      for (let nth = 0; nth < 10; nth++) {
+        writing.push(kv.put(`${nth}`, "v"), kv.put(`${nth}.`, "v"));
+        await until(() => held.length > Math.min(nth, 3));
         await new Promise((resolve) => setTimeout(resolve));
       }
       assert.equal(sizes(server), [2, 2, 2, 2]);
@@ -171,7 +171,7 @@ test("while four requests have no answer, calls gather for the next one", async 
   );
 });
 
-test("if no node answers, calls do not wait for their turn longer than for an answer", () =>
+test("if no node answers, calls do not wait for a slot longer than for an answer", () =>
   withBatches(
     async ({ kv, server }) => {
       using time = stopTime();
@@ -189,7 +189,7 @@ test("if no node answers, calls do not wait for their turn longer than for an an
     { timeout: 500 },
   ));
 
-test("calls that wait for a turn behind answers have all the time that it takes", () =>
+test("calls that wait for a slot behind answers have all the time that it takes", () =>
   withBatches(
     async ({ kv, server, store }) => {
       using time = stopTime();
@@ -295,7 +295,7 @@ test("a batch without an answer is repeated as it is, under its key", () =>
       assert.ok(first?.headers.has("idempotency-key"));
       assert.is(first?.headers.get("idempotency-key"), second?.headers.get("idempotency-key"));
     },
-    (request, turn, store) => (turn === 1 ? lost(request) : store.answer(request)),
+    (request, nth, store) => (nth === 1 ? lost(request) : store.answer(request)),
   ));
 
 test("if an older node rejects a batch whose answer was lost, its writes are not sent again", () =>
@@ -307,7 +307,7 @@ test("if an older node rejects a batch whose answer was lost, its writes are not
         ["unknown", "unknown", [2, 2]],
       );
     },
-    (request, turn) => (turn === 1 ? lost(request) : rawProblem(404, "not_found")),
+    (request, nth) => (nth === 1 ? lost(request) : rawProblem(404, "not_found")),
   ));
 
 test("without idempotency keys, a batch without an answer leaves all its writes in doubt", () =>

@@ -75,9 +75,9 @@ test("each election after the first known leader is a change", () => {
 
 test("no client can make more series than there are routes, methods and statuses", () => {
   const counts = new RequestCounts(routes);
-  for (let turn = 0; turn < 1_000; turn++) {
-    counts.answered({ method: `M${turn}`, target: `/p${turn}` }, 404, 1);
-    counts.answered(get(`/v1/kv/${turn}`), 404, 1);
+  for (let nth = 0; nth < 1_000; nth++) {
+    counts.answered({ method: `M${nth}`, target: `/p${nth}` }, 404, 1);
+    counts.answered(get(`/v1/kv/${nth}`), 404, 1);
   }
   assert.is(counts.totals.length, 2);
 });

@@ -20,7 +20,7 @@ import { rulesIn } from "../../../server/state/rules.ts";
 
 const withSteps: readonly Feature[] = ["job-steps"];
 const withOptions: readonly Feature[] = [...withSteps, "job-options"];
-const withTurns: readonly Feature[] = [...withOptions, "job-turns"];
+const withJobTurns: readonly Feature[] = [...withOptions, "job-turns"];
 
 class Queue {
   readonly stored = new Map<string, Row>();
@@ -80,31 +80,31 @@ test("before job options, a take drops the error of a job", () => {
   assert.equal(queue.next(1), ['{"attempt":2,"retryMs":[0],"isTaken":true}']);
 });
 
-for (const [when, features, hasTurns] of [
+for (const [when, features, hasJobTurns] of [
   ["before", withOptions, false],
-  ["with", withTurns, true],
+  ["with", withJobTurns, true],
 ] as const) {
-  test(`${when} job turns, a take ${hasTurns ? "keeps" : "drops"} the detail of an error`, () => {
+  test(`${when} job-turns, a take ${hasJobTurns ? "keeps" : "drops"} the detail of an error`, () => {
     const queue = new Queue(features);
     queue.add("00000000000001-a", '{"attempt":1,"error":"e","errorDetail":"d"}');
-    assert.is(queue.next(1)[0]?.includes("errorDetail"), hasTurns);
+    assert.is(queue.next(1)[0]?.includes("errorDetail"), hasJobTurns);
   });
 
-  test(`${when} job turns, a key with a turn is ${hasTurns ? "a" : "no"} job`, () => {
+  test(`${when} job-turns, a key with an ordinal is ${hasJobTurns ? "a" : "no"} job`, () => {
     const queue = new Queue(features);
     queue.add("00000000000001.00000000000001-a", "");
-    assert.is(queue.stored.has(indexKeyOf("q", "a")), hasTurns);
-    assert.is(queue.next(1).length, hasTurns ? 1 : 0);
+    assert.is(queue.stored.has(indexKeyOf("q", "a")), hasJobTurns);
+    assert.is(queue.next(1).length, hasJobTurns ? 1 : 0);
   });
 
-  test(`${when} job turns, the row of the concurrency has ${hasTurns ? "an" : "no"} effect`, () => {
+  test(`${when} job-turns, the row of the concurrency has ${hasJobTurns ? "an" : "no"} effect`, () => {
     const queue = new Queue(features);
     queue.put(concurrencyKey("q"), '{"max":1}');
     for (const id of "abc") queue.add(`00000000000001-${id}`, '{"attempt":0}');
-    assert.is(queue.next(3).length, hasTurns ? 1 : 3);
+    assert.is(queue.next(3).length, hasJobTurns ? 1 : 3);
     assert.is(
       [...queue.stored.keys()].some((key) => key.startsWith("\0taken/")),
-      hasTurns,
+      hasJobTurns,
     );
   });
 }

@@ -32,7 +32,7 @@ import { rulesIn } from "../../../server/state/rules.ts";
 import { execute } from "../../../server/state/keys/execute.ts";
 import { baseline, knownFeatures } from "../../../server/state/keys/known-features.ts";
 import type { JobOptions } from "../../../server/store/jobs.ts";
-import { firstTokenOf, putJobInTurn } from "../../../server/store/new-jobs.ts";
+import { firstTokenOf, putJobInOrder } from "../../../server/store/new-jobs.ts";
 
 const idOf = (token: string): string => partsOfToken(token)?.id ?? "";
 
@@ -62,7 +62,7 @@ class Queue {
   adding(options: JobOptions): TransactionOperation {
     const content = { value: new Uint8Array(1), contentType: null, keysIfFailed: [] };
     const job = { ...content, delayMs: 0, retryMs: [5], options };
-    return putJobInTurn("q", firstTokenOf(job, this.nowMs, { next: () => "" }), job);
+    return putJobInOrder("q", firstTokenOf(job, this.nowMs, { next: () => "" }), job);
   }
 
   next(finish: readonly string[], take: number) {

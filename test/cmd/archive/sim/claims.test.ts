@@ -39,7 +39,7 @@ function sceneIn(directory: string) {
   return { ...world, checks, lines, machine, runUntil };
 }
 
-/** `run` begins between two turns of an archiver, which are shortly after 4,500 and 5,250 ms. */
+/** `run` begins between two cycles of an archiver, which are shortly after 4,500 and 5,250 ms. */
 const check = (name: string, run: (scene: ReturnType<typeof sceneIn>) => Promise<void>) =>
   test(name, async () => {
     const directory = mkdtempSync(join(tmpdir(), "kv-archive-claims-"));
@@ -87,7 +87,7 @@ check("a stop warns if the cluster does not respond", async (scene) => {
   assert.is(scene.lines.at(-3), warningOfDefault);
 });
 
-check("a stop notices a keyspace that was created since the last turn", async (scene) => {
+check("a stop notices a keyspace that was created since the last cycle", async (scene) => {
   const { checks, cluster, lines, machine, runUntil } = scene;
   cluster.addGroup();
   cluster.group(1).put("key", "value");

@@ -108,7 +108,7 @@ class World {
   /** Lets time pass, and then everything that waits for an answer. */
   async step(): Promise<void> {
     this.nodes.time.run(stepMs);
-    for (let turn = 0; turn < 20; turn++) await Promise.resolve();
+    for (let nth = 0; nth < 20; nth++) await Promise.resolve();
   }
 
   /** The keys of a token in the state of the member that has applied the most. */
@@ -506,7 +506,7 @@ for (const isOpen of [false, true]) {
     );
     const late = watched();
     // Nothing arrives before the watch has begun, if it begins at once.
-    for (let turn = 0; turn < 100; turn++) await Promise.resolve();
+    for (let nth = 0; nth < 100; nth++) await Promise.resolve();
     assert.equal(await answered(late), isOpen ? [] : ["over"]);
   });
 }

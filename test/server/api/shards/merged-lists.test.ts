@@ -66,7 +66,7 @@ async function compareWithOneStore(seed: number): Promise<void> {
     unrevised(await (await shards.merged(`GET ${target}`, headers)).text());
   const some = (all: Record<string, string>) =>
     new URLSearchParams(Object.entries(all).filter(() => random.below(3) === 0)).toString();
-  for (let turn = 0; turn < 4; turn++) {
+  for (let nth = 0; nth < 4; nth++) {
     const [start = "", end = ""] = [word(2), word(2)].sort(compareKeys);
     const range = `/v1/kv?${some({ prefix: word(1), start, end })}`;
     const shape = some({ keys: "", reverse: "", delimiter: random.pick(["/", "a/", "b"]) });

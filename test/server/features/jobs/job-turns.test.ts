@@ -7,7 +7,7 @@ import {
   partsOfToken,
   rowsOfJob,
   tokenOf,
-  turnMax,
+  ordinalMax,
 } from "../../../../server/state/commands/job-rows.ts";
 import { JobScene, type JobJson } from "./job-scene.ts";
 
@@ -37,12 +37,12 @@ for (const timing of [{}, { delay: "1s" }, { priority: -3 }, { at: "2030-01-01T0
   });
 }
 
-test("the plain jobs of one node need no turns", async () => {
+test("the plain jobs of one node need no ordinals", async () => {
   const scene = new JobScene();
   for (let at = 0; at < 20; at++) assert.match(await scene.add("q", "v"), /^\d{14}-[\da-f]{20}$/);
 });
 
-test("a job with a turn is found, counted and cancelled", async () => {
+test("a job with an ordinal is found, counted and cancelled", async () => {
   const scene = new JobScene();
   for (const id of ["c", "b"]) await scene.add("q", id, { id });
   const token = await scene.add("q", "a", { id: "a" });
@@ -84,9 +84,9 @@ test("a repeated transaction gets one result for a job that was two puts", async
 
 test("the keys of a program give no job an invalid token", async () => {
   const scene = new JobScene();
-  const last = tokenOf({ lane: "", dueMs: scene.store.timeMs, turn: turnMax, id: "z" });
+  const last = tokenOf({ lane: "", dueMs: scene.store.timeMs, ordinal: ordinalMax, id: "z" });
   for (const key of [last, `${last}?`]) await scene.store.put(`q/due/${key}`, new Uint8Array());
-  assert.is(partsOfToken(await scene.add("q", "a"))?.turn, turnMax);
+  assert.is(partsOfToken(await scene.add("q", "a"))?.ordinal, ordinalMax);
   assert.equal(await valuesIn(scene), ["a"]);
 });
 

@@ -101,7 +101,7 @@ test("a list of ETags goes with an idempotency key", async () => {
   const { ask, store } = client();
   await ask("PUT", "/v1/kv/k", { body: "v" });
   const headers = { "if-match": '"2", "3"', "idempotency-key": "a" };
-  for (let turn = 0; turn < 2; turn++) {
+  for (let nth = 0; nth < 2; nth++) {
     const { status, json } = await ask("PUT", "/v1/kv/k", { body: "w", headers });
     assert.equal([status, json["revision"]], [200, 3]);
   }

@@ -30,7 +30,7 @@ function scene(appliedIndex = 10) {
     get: () => new Promise((resolve) => reads.push(resolve)),
   };
   const settle = async (): Promise<void> => {
-    for (let turn = 0; turn < 20; turn++) await Promise.resolve();
+    for (let nth = 0; nth < 20; nth++) await Promise.resolve();
   };
   return {
     watches,

@@ -125,11 +125,11 @@ test("waiters are served in the order in which they came, with tokens that grow"
   }
   const { json } = await scene.ask("GET", "/v1/locks/a");
   assert.equal(json, { name: "a", holder: { token: 2, lease: 2 }, waiting: 3 });
-  for (let turn = 0; turn < 4; turn++) {
+  for (let nth = 0; nth < 4; nth++) {
     const answered = asked.map(({ answer }) => answer?.status ?? 0);
-    const expected = asked.map((_, at) => (at <= turn ? 200 : 0));
-    assert.equal(answered, expected, `turn ${turn}`);
-    await scene.ask("DELETE", `/v1/locks/a?token=${tokenOf(asked[turn] as Asked)}`);
+    const expected = asked.map((_, at) => (at <= nth ? 200 : 0));
+    assert.equal(answered, expected, `holder ${nth}`);
+    await scene.ask("DELETE", `/v1/locks/a?token=${tokenOf(asked[nth] as Asked)}`);
     await scene.run(100);
   }
   const tokens = asked.map(tokenOf);
@@ -240,7 +240,7 @@ const queueOf = async (scene: Scene) => {
   return [holder?.token ?? null, waiting];
 };
 
-test("a waiter for which no watcher is left still gets its turn", async () => {
+test("a waiter for which no watcher is left still gets the lock", async () => {
   const scene = await withHolder();
   scene.store.watch = async () => ({ ok: false, code: "overloaded", detail: "full" });
   const waiter = scene.enter("a", long);

@@ -6,7 +6,7 @@ import { Reporter, type OwnState } from "../../../../server/features/standby/rep
 
 const idle = { cancel() {} };
 
-/** The accepted reports of three turns. The first `failures` requests fail. */
+/** The accepted reports of three cycles. The first `failures` requests fail. */
 async function reportsOf(state: OwnState, failures = 0): Promise<string[]> {
   const accepted: string[] = [];
   let count = 0;
@@ -19,7 +19,7 @@ async function reportsOf(state: OwnState, failures = 0): Promise<string[]> {
       return count > failures;
     },
   });
-  for (let turn = 0; turn < 3; turn++) await reporter.report();
+  for (let cycle = 0; cycle < 3; cycle++) await reporter.report();
   return accepted;
 }
 

@@ -25,7 +25,7 @@ function scene() {
   const pass = async (ms: number): Promise<void> => {
     for (let passed = 0; passed < ms; passed += 10) {
       time.run(10);
-      for (let turn = 0; turn < 4; turn++) await Promise.resolve();
+      for (let nth = 0; nth < 4; nth++) await Promise.resolve();
     }
   };
   return { watches, node, ask, pass };

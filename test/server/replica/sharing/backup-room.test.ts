@@ -114,7 +114,7 @@ class SmallNode {
 
   /** Lets three seconds pass. */
   async run<Result>(work: Promise<Result>): Promise<Result> {
-    for (let turn = 0; turn < 600; turn++) {
+    for (let nth = 0; nth < 600; nth++) {
       await new Promise((resolve) => setImmediate(resolve));
       this.time.run(5);
     }

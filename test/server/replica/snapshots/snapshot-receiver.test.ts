@@ -7,7 +7,10 @@ import type { SnapshotProgress } from "../../../../server/protocol/peer-message.
 import type { Clock, SnapshotStore } from "../../../../server/ports.ts";
 import { configuration } from "../../../../server/raft/configuration.ts";
 import { index, nodeId, term } from "../../../../server/raft/entry.ts";
-import { SnapshotTurn, TurnQueue } from "../../../../server/replica/sharing/snapshot-turns.ts";
+import {
+  SnapshotPermit,
+  PermitQueue,
+} from "../../../../server/replica/sharing/snapshot-permits.ts";
 import { SnapshotReceiver } from "../../../../server/replica/snapshots/receiver.ts";
 
 const sender = nodeId(1);
@@ -39,7 +42,7 @@ test("what has come and is not built stays within the window, and the sender kno
   const told: SnapshotProgress[] = [];
   const limits = defaultLimits;
   const receiver = new SnapshotReceiver({
-    turn: new SnapshotTurn(new TurnQueue(defaultLimits)),
+    permit: new SnapshotPermit(new PermitQueue(defaultLimits)),
     store,
     limits,
     clock: { monotonicMs: () => nowMs } as Clock,
@@ -96,7 +99,7 @@ test("how long it takes to build is not the silence of the sender", () => {
   } as unknown as SnapshotStore;
   const limits = { ...defaultLimits, snapshotTickSteps: 1 };
   const receiver = new SnapshotReceiver({
-    turn: new SnapshotTurn(new TurnQueue(defaultLimits)),
+    permit: new SnapshotPermit(new PermitQueue(defaultLimits)),
     ...{ store, limits, clock: { monotonicMs: () => nowMs } as Clock },
     isNeeded: () => true,
     warn: (text) => assert.unreachable(text),

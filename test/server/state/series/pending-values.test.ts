@@ -99,7 +99,7 @@ test("deleting all series in several commands leaves no row", () => {
 
 test("series that are added and deleted in turn leave no blocks", () => {
   const series = new SeriesRows(treeLimits);
-  for (let turn = 0; turn < 10; turn++) {
+  for (let nth = 0; nth < 10; nth++) {
     add(series, ["kept", ...numbered(200)], startMs);
     series.run({ op: "delete", name: "s", isPrefix: true }, startMs);
   }

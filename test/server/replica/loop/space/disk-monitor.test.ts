@@ -86,10 +86,10 @@ test("a disk that is low again and again is logged twice, with the space that a 
   });
   const states = () => lines.map((line) => (line.includes("space again") ? "ok" : "low"));
   let nowMs = 0;
-  for (let turn = 1; turn <= 20; turn++) {
-    machine.unsyncedBytes = (turn % 2) * (5 << 20);
+  for (let nth = 1; nth <= 20; nth++) {
+    machine.unsyncedBytes = (nth % 2) * (5 << 20);
     monitor.tick((nowMs += defaultLimits.diskCheckMs));
-    assert.is(monitor.own, turn % 2 === 1 ? "low" : "ok");
+    assert.is(monitor.own, nth % 2 === 1 ? "low" : "ok");
   }
   assert.equal(states(), ["low", "ok", "low"]);
   assert.match(lines[0] ?? "", "(10240 KiB free, of which the next checkpoint needs 5120 KiB)");
@@ -107,10 +107,10 @@ test("few inodes make a disk low, unless it reports no inodes, or creates files 
     space: new ReservedSpace(disk, "node"),
     warn: (line) => void lines.push(line),
   });
-  const rooms = [null, 0, 64, 63, 70, 80].map((free, turn) => {
+  const rooms = [null, 0, 64, 63, 70, 80].map((free, nth) => {
     const counts = free !== null && { inodes: { free, total: 1e6 } };
     disk.space = () => ({ freeBytes: 1e11, totalBytes: 1e12, ...counts });
-    monitor.tick(turn * defaultLimits.diskCheckMs);
+    monitor.tick(nth * defaultLimits.diskCheckMs);
     return monitor.own;
   });
   assert.equal(rooms, ["ok", "ok", "ok", "low", "low", "ok"]);
@@ -130,9 +130,9 @@ for (const [behaviour, free, total, expected] of [
     const machine = new TestMachine();
     const space = new ReservedSpace(disk, "node");
     const monitor = new DiskMonitor({ limits: defaultLimits, machine, space, warn: () => {} });
-    const sizes = [0, 3, 10, 0].map((pending, turn) => {
+    const sizes = [0, 3, 10, 0].map((pending, nth) => {
       machine.unsyncedBytes = pending << 20;
-      monitor.tick(turn * defaultLimits.diskCheckMs);
+      monitor.tick(nth * defaultLimits.diskCheckMs);
       return disk.usedBytes >> 20;
     });
     assert.equal(sizes, expected);

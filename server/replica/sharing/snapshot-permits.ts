@@ -2,9 +2,9 @@
  * Lets the replicas of a node send snapshots one at a time, in the order in which they ask. A second queue does so for
  * receiving.
  *
- * - **No deadlock.** A transfer takes the sender's turn first, and the receiver's turn second. So a transfer that has a
- *   receiver's turn waits for nothing.
- * - **Nothing holds a turn for ever.** A turn lapses if its transfer makes no progress for a while and another replica waits.
+ * - **No deadlock.** A transfer takes the sender's permit first, and the receiver's permit second. So a transfer that has a
+ *   receiver's permit waits for nothing.
+ * - **Nothing holds a permit for ever.** A permit lapses if its transfer makes no progress for a while and another replica waits.
  *   The waiting replica finds that out, because the stuck one may not run at all. A replica that stops asking loses its place.
  * - **No starvation.** A sender that waits for a busy receiver makes no progress either, and lets others go first. But it
  *   waits twice as long each time, until it reaches the head of the receiver's queue.
@@ -12,11 +12,11 @@
 
 import type { Limits } from "../../limits.ts";
 
-export class TurnQueue {
-  /** Time without progress after which a turn may be taken away. */
+export class PermitQueue {
+  /** Time without progress after which a permit may be taken away. */
   readonly patienceMs: number;
-  /** The first one has the turn, or gets it when it asks again. */
-  readonly places: SnapshotTurn[] = [];
+  /** The first one has the permit, or gets it when it asks again. */
+  readonly places: SnapshotPermit[] = [];
 
   constructor({ snapshotTimeoutMs }: Pick<Limits, "snapshotTimeoutMs">) {
     this.patienceMs = snapshotTimeoutMs / 2;
@@ -24,22 +24,22 @@ export class TurnQueue {
 }
 
 /** The place of one replica in a queue. */
-export class SnapshotTurn {
-  readonly #queue: TurnQueue;
+export class SnapshotPermit {
+  readonly #queue: PermitQueue;
   #isHeld = false;
   /** After this time, a replica that waits may remove this one from the queue. */
   #untilMs = 0;
 
-  constructor(queue: TurnQueue) {
+  constructor(queue: PermitQueue) {
     this.#queue = queue;
   }
 
-  /** False after the turn was taken away. */
+  /** False after the permit was taken away. */
   get isHeld(): boolean {
     return this.#isHeld;
   }
 
-  /** Returns whether this replica has the turn. If not, it has a place in the queue for as long as it asks again. */
+  /** Returns whether this replica has the permit. If not, it has a place in the queue for as long as it asks again. */
   take(nowMs: number): boolean {
     if (this.#isHeld) return true;
     const { places, patienceMs } = this.#queue;
@@ -50,12 +50,12 @@ export class SnapshotTurn {
     return this.#isHeld;
   }
 
-  /** Call it when the transfer makes progress. Keeps the turn for `factor` times the usual time. */
+  /** Call it when the transfer makes progress. Keeps the permit for `factor` times the usual time. */
   keep(nowMs: number, factor = 1): void {
     if (this.#isHeld) this.#untilMs = nowMs + factor * this.#queue.patienceMs;
   }
 
-  /** Releases the turn, or the place in the queue. */
+  /** Releases the permit, or the place in the queue. */
   leave(): void {
     const { places } = this.#queue;
     const at = places.indexOf(this);

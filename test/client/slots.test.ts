@@ -46,7 +46,7 @@ test("at most 8 MiB are under way, and all values arrive", async () => {
   assert.equal([most, asked.length], [8, 20]);
 });
 
-test("a call that is aborted or closed before its turn is not sent", async () => {
+test("a call that is aborted or closed before it has a slot is not sent", async () => {
   const { kv, asked } = fakeClient(() => new Promise(() => {}));
   const stop = new AbortController();
   const first = each((at) => kvErrorOf(kv.put(`k${at}`, "v", { ttl: "1h" })));
@@ -60,7 +60,7 @@ test("a call that is aborted or closed before its turn is not sent", async () =>
   assert.is(asked.length, 128);
 });
 
-test("if no node answers, calls do not wait for their turn longer than for an answer", async () => {
+test("if no node answers, calls do not wait for a slot longer than for an answer", async () => {
   let asked = 0;
   const kv = connect("one:1", {
     timeout: 200,

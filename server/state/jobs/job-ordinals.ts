@@ -12,7 +12,7 @@ import {
   partsOfToken,
   tokenOf,
   tokenOfDueKey,
-  turnMax,
+  ordinalMax,
   type TokenParts,
 } from "../commands/job-rows.ts";
 import type { KeyRange } from "../commands/key-range.ts";
@@ -32,7 +32,7 @@ function rangeOfMoment(queue: string, lane: string, dueMs: number): KeyRange {
 }
 
 /** Places successive jobs. Nothing else may add a job between them, because the last job is remembered. */
-export class JobTurns {
+export class JobOrdinals {
   #last: QueuedJob | null = null;
 
   /** The token of a job that the caller stores. `asked` has the parts of the token in the operation. */
@@ -46,13 +46,13 @@ export class JobTurns {
     return tokenOf(this.place(rows, { queue, lane, dueMs, id }));
   }
 
-  /** Gives a job the turn after the other jobs of its millisecond. */
-  place(rows: Rows, { queue, lane, dueMs, id }: Omit<QueuedJob, "turn">): QueuedJob {
+  /** Gives a job the ordinal after the other jobs of its millisecond. */
+  place(rows: Rows, { queue, lane, dueMs, id }: Omit<QueuedJob, "ordinal">): QueuedJob {
     const known = this.#last;
     const isKnown = known?.queue === queue && known.lane === lane && known.dueMs === dueMs;
     const last = isKnown ? known : lastJobIn(rows, queue, rangeOfMoment(queue, lane, dueMs));
-    const turn = last === null ? 0 : Math.min(turnMax, last.turn + (id > last.id ? 0 : 1));
-    return (this.#last = { queue, lane, dueMs, turn, id });
+    const ordinal = last === null ? 0 : Math.min(ordinalMax, last.ordinal + (id > last.id ? 0 : 1));
+    return (this.#last = { queue, lane, dueMs, ordinal, id });
   }
 }
 

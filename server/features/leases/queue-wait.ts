@@ -1,15 +1,15 @@
 /**
- * Waits for a turn in the queue of a lock or an election. The queue is a range of hidden rows, one for each place. The
+ * Waits for the first place in the queue of a lock or an election. The queue is a range of hidden rows, one for each place. The
  * first place holds the lock. A place belongs to a lease: if the lease ends, the row disappears.
  *
  *   1. Look at the own row and at the row before it.
- *   2. If there is none before it, it is this client's turn.
+ *   2. If there is none before it, this client is the first.
  *   3. Otherwise watch both rows until one disappears, and renew the lease meanwhile. Then look again.
  *
  * Each client watches only the place before its own, so a released lock wakes one client and not all. If the node has
  * no watcher left, the client looks at the rows from time to time.
  *
- * A place that no client knows of would hold the lock for its whole TTL. So a request that ends without its turn
+ * A place that no client knows of would hold the lock for its whole TTL. So a request that ends without the first place
  * withdraws its place. Only a shared place stays after a failure, because the client may continue with it.
  */
 
@@ -54,7 +54,7 @@ export interface Waiting {
  * - `lost`: the place is gone, because its lease has ended.
  * - a failure: with the outcome `not_applied` the place is removed.
  */
-export type Turn = "first" | "late" | "kept" | "lost" | Failure;
+export type WaitEnd = "first" | "late" | "kept" | "lost" | Failure;
 
 /** Number of renewals of a lease within its TTL. */
 const renewalsPerTtl = 3;
@@ -63,25 +63,25 @@ const retryMs = 1_000;
 /** After this number of attempts, a place stays until its lease ends. */
 const withdrawalsMax = 600;
 
-export async function turnOf(place: QueuePlace, waiting: Waiting): Promise<Turn> {
-  let turn: Turn;
+export async function waitInQueue(place: QueuePlace, waiting: Waiting): Promise<WaitEnd> {
+  let end: WaitEnd;
   try {
-    turn = await awaitTurn(place, waiting);
+    end = await awaitFirstPlace(place, waiting);
   } catch (error) {
     if (!place.isShared) await withdraw(place, waiting);
     throw error;
   }
-  if (turn === "lost") return turn;
-  if (waiting.gone.aborted || turn === "late") {
+  if (end === "lost") return end;
+  if (waiting.gone.aborted || end === "late") {
     const withdrawn = await withdraw(place, waiting);
     return typeof withdrawn === "object" ? { ...withdrawn, outcome: "unknown" } : withdrawn;
   }
-  if (typeof turn !== "object") return turn;
+  if (typeof end !== "object") return end;
   const isRemoved = !place.isShared && (await withdraw(place, waiting)) === "late";
-  return { ...turn, outcome: isRemoved ? "not_applied" : "unknown" };
+  return { ...end, outcome: isRemoved ? "not_applied" : "unknown" };
 }
 
-async function awaitTurn(place: QueuePlace, waiting: Waiting): Promise<Turn> {
+async function awaitFirstPlace(place: QueuePlace, waiting: Waiting): Promise<WaitEnd> {
   const { waits, waitMs, gone, ended } = waiting;
   const endMs = waits.nowMs() + waitMs;
   for (;;) {
@@ -133,7 +133,7 @@ async function look({ queue, token }: QueuePlace, store: SessionStore): Promise<
 }
 
 /** Renews the lease if it belongs to the place. Returns `first` on success. */
-async function renewed({ lease, ownTtlMs }: QueuePlace, store: SessionStore): Promise<Turn> {
+async function renewed({ lease, ownTtlMs }: QueuePlace, store: SessionStore): Promise<WaitEnd> {
   if (ownTtlMs === null) return "first";
   const answer = await store.transact(transactionOf([], { op: "leaseRenew", lease }));
   if (answer.ok) return "first";

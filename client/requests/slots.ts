@@ -2,7 +2,7 @@
  * Limits how many requests of a client are under way. A program may make thousands of calls at once. If all of them
  * were sent, most would time out behind the others, and the outcome of writes would be unknown.
  *
- *   1. A call that finds no turn waits in the order of arrival. Its time limit begins when it is sent.
+ *   1. A call that finds no free *slot* waits in the order of arrival. Its time limit begins when it is sent.
  *   2. If no node answers, calls that have waited for the time of a call are rejected. They were not sent.
  */
 
@@ -13,15 +13,15 @@ import { WaitingCalls } from "./waiting-calls.ts";
 
 /** The maximum number of requests under way: enough for a cluster whose answers take 100 ms. */
 const runningMax = 128;
-/** The maximum size of their bodies. A node that gets more is slower than the turn of a call, and gets all of it again. */
+/** The maximum size of their bodies. A node that gets more needs longer than its head start, and gets all of it again. */
 const bytesMax = 8 << 20;
 
-export class Turns {
+export class Slots {
   readonly #requests: Pick<RequestLoop, "ask">;
   readonly #reads: Lane;
-  /** Writes have turns of their own, because a slow disk delays only them. */
+  /** Writes have slots of their own, because a slow disk delays only them. */
   readonly #writes: Lane;
-  /** Calls of methods have turns of their own, because a service stores their changes with this client. */
+  /** Calls of methods have slots of their own, because a service stores their changes with this client. */
   readonly #methods: Lane;
 
   /** `timeoutMs` is the time limit of a call. All waiting calls are rejected when `closing` aborts. */
@@ -51,11 +51,11 @@ class Lane {
     this.#waiting = new WaitingCalls(timeoutMs, closing);
   }
 
-  /** Calls `ask` when it is the turn of the call. */
+  /** Calls `ask` when the call has a slot. */
   async run(call: Call, ask: () => Promise<Reply>): Promise<Reply> {
     const waiting = this.#waiting;
     const bytes = call.body?.length ?? 0;
-    if (waiting.calls.size > 0 || !this.#hasRoom(bytes)) await waiting.add(call, bytes).turn;
+    if (waiting.calls.size > 0 || !this.#hasRoom(bytes)) await waiting.add(call, bytes).begun;
     else this.#take(bytes);
     try {
       const reply = await ask();

@@ -115,7 +115,7 @@ for (const [name, obstruct] of Object.entries(obstacles)) {
   });
 }
 
-test("a sender that waits for a busy receiver serves another node meanwhile, and then its turn comes", () => {
+test("a sender that waits for a busy receiver serves another node meanwhile, and then gets the permit", () => {
   const { time, groups } = laggingGroups([
     [3, 2],
     [1, 2],

@@ -1,42 +1,42 @@
 /**
- * The turn of this node at an object that several nodes change all the time. Without turns, the leader would be faster
- * than the other nodes every time, and their calls would never succeed. A client without a node takes turns too.
+ * The lock of an object that several nodes change all the time. Without the lock, the leader would be faster
+ * than the other nodes every time, and their calls would never succeed. A client without a node uses it too.
  *
- * A node that was too slow waits in the queue of a lock. While it holds the lock, the transactions of the other nodes
- * fail, so they wait in the queue too. Each turn has room for many calls. An object that only one node calls needs no
- * turns.
+ * A node that was too slow waits in the queue of the lock. While it holds the lock, the transactions of the other nodes
+ * fail, so they wait in the queue too. A node keeps the lock for many calls. An object that only one node calls needs no
+ * lock.
  */
 
 import type { Lock, LockOptions } from "../locks/lock.ts";
 import { KvError } from "../values/error.ts";
 
-/** The length of a turn, if the node has calls for so long. */
-const turnMs = 100;
-/** After a turn, this node expects for this time that other nodes still change the object. */
+/** A node keeps the lock for this time, if it has calls for so long. */
+const keepMs = 100;
+/** After it has released the lock, this node expects for this time that other nodes still change the object. */
 const busyMs = 1_000;
-/** If a node dies during its turn, the others wait this long. */
+/** If a node dies while it holds the lock, the others wait this long. */
 const ttlMs = 2_000;
 /** A method that takes at least this time gets a longer lock, because its node renews nothing meanwhile, and may cause an election. */
 const [slowMs, electionMs] = [250, 3_000];
 
-export interface TurnOptions {
+export interface ObjectLockOptions {
   /** The name of the lock. */
   readonly name: string;
   readonly kv: { lock(name: string, options: LockOptions): Promise<Lock> };
   readonly clock: { monotonicMs(): number };
 }
 
-export class ObjectTurn {
-  readonly #options: TurnOptions;
+export class ObjectLock {
+  readonly #options: ObjectLockOptions;
   #lock: Lock | null = null;
   #endMs = -Infinity;
   #busyUntilMs = -Infinity;
 
-  constructor(options: TurnOptions) {
+  constructor(options: ObjectLockOptions) {
     this.#options = options;
   }
 
-  /** The condition of every transaction: no other node has its turn. */
+  /** The condition of every transaction: no other node holds the lock. */
   get condition(): { readonly lock: string; readonly token: number } {
     return { lock: this.#options.name, token: this.#lock?.token ?? 0 };
   }
@@ -50,14 +50,14 @@ export class ObjectTurn {
     return this.#options.clock.monotonicMs() < this.#busyUntilMs;
   }
 
-  /** Waits for the turn of this node. Rejects with `conflict` if it does not come in time. `runMs` is the expected time of the methods. */
+  /** Waits for the lock. Rejects with `conflict` if it is not free in time. `runMs` is the expected time of the methods. */
   async begin(waitMs: number, runMs: number): Promise<void> {
     if (this.#lock?.signal.aborted === false) return;
     this.#lock = null;
     const ttl = runMs < slowMs ? ttlMs : ttlMs + electionMs + Math.ceil(2 * runMs);
     const { name, kv, clock } = this.#options;
     this.#lock = await kv.lock(name, { ttl, wait: Math.max(1, Math.ceil(waitMs)) });
-    this.#endMs = clock.monotonicMs() + turnMs;
+    this.#endMs = clock.monotonicMs() + keepMs;
   }
 
   /** Call it after each transaction. `hasCalls`: this node has more calls. */
