@@ -671,7 +671,7 @@ export class Client {
         this.request(call, { idempotencyKey: this.#sender.newKey({}), signal }),
       write: (call) => this.#locks.enter(call),
       writeUncut: (call) => this.#locks.enter({ ...call, isUncut: true }),
-      // With `eachNodeOnce` there is no second round, so the claim goes to a node that has just answered.
+      // With `eachNodeOnce` there is no second pass, so the claim goes to a node that has just answered.
       claim: (call, signal) =>
         this.#locks.repeat({ ...call, signal, isUncut: true, isExclusive: this.#eachNodeOnce }),
       doubtMs: this.#eachNodeOnce ? this.#timeoutMs : 0,

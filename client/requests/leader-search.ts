@@ -2,8 +2,8 @@
  * Decides whether a slow request would fare better on another node. Time alone cannot tell: if the whole cluster is slow, a
  * retry only adds to its load. So the client asks the nodes:
  *
- *   1. While a request is slow, the nodes get rounds of `/readyz?leader=true`. All requests of a shard share these probes,
- *      one to six rounds a second. A node without a replica has to relay a probe, so it gets one only while a request is at a sick node.
+ *   1. While a request is slow, each *pass* sends `/readyz?leader=true` to the nodes. All requests of a shard share these probes,
+ *      one to six passes a second. A node without a replica has to relay a probe, so it gets one only while a request is at a sick node.
  *   2. If a ready node says that it leads, later calls go there. Of two such nodes, the newer term counts.
  *   3. The slow request follows only if its own node is also *sick*: it says so, is not ready, is in an older term, or stays silent
  *      for about a second.
@@ -11,7 +11,7 @@
  * So a request never leaves a leader that is merely slow, or a healthy follower. If no node says that it leads,
  * the request keeps its share of the time (`request-loop.ts`).
  *
- * Silence is counted in rounds, so a program that blocks its event loop does not blame the node.
+ * Silence is counted in passes, so a program that blocks its event loop does not blame the node.
  */
 
 import type { Reply } from "./call.ts";
@@ -25,14 +25,14 @@ import { afterQuietly } from "../values/time.ts";
 
 /** A request is slow after one tick. */
 const tickMs = 200;
-/** The age of a request, in ticks, at which an election is likely to end. Each of these ticks begins a round. */
+/** The age of a request, in ticks, at which an election is likely to end. Each of these ticks begins a pass. */
 const electionTicks = { first: 5, last: 12 };
-/** The minimum time between two rounds at that age, and at any other. */
-const electionRoundMs = 150;
-const roundMs = 1_000;
-/** A node is silent if this many rounds have begun since it got its probe. */
-const silentRounds = 2;
-/** The maximum number of candidates in a round. The nodes with a replica come first. */
+/** The minimum time between two passes at that age, and at any other. */
+const electionPassMs = 150;
+const passMs = 1_000;
+/** A node is silent if this many passes have begun since it got its probe. */
+const silentPasses = 2;
+/** The maximum number of candidates in a pass. The nodes with a replica come first. */
 const probedMax = 9;
 
 interface SlowRequest {
@@ -42,7 +42,7 @@ interface SlowRequest {
 
 /** The state of the last probe of a node. `unclear`: a proxy has responded. */
 type Probe =
-  | { readonly kind: "pending"; readonly exchange: Exchange; readonly round: number }
+  | { readonly kind: "pending"; readonly exchange: Exchange; readonly pass: number }
   | { readonly kind: "ready"; readonly term: number; readonly leaderId: number | null }
   | { readonly kind: "unready" | "unclear" };
 
@@ -57,7 +57,7 @@ export class LeaderSearch {
   readonly #slow = new Set<SlowRequest>();
   /** By origin. A response counts even if its slow request has ended, because it guides later calls. */
   readonly #probes = new Map<string, Probe>();
-  #round = { number: 0, startMs: -Infinity };
+  #pass = { number: 0, startMs: -Infinity };
 
   constructor(options: LeaderSearchOptions, sender: NodeProbes) {
     this.#options = options;
@@ -76,8 +76,8 @@ export class LeaderSearch {
       cancel = afterQuietly(tickMs, tick);
       this.#slow.add(request);
       const mayElect = ++ticks >= electionTicks.first && ticks <= electionTicks.last;
-      const pauseMs = mayElect ? electionRoundMs : roundMs;
-      if (performance.now() - this.#round.startMs >= pauseMs) this.#beginRound();
+      const pauseMs = mayElect ? electionPassMs : passMs;
+      if (performance.now() - this.#pass.startMs >= pauseMs) this.#beginPass();
     };
     let cancel = afterQuietly(waitMs + tickMs, tick);
     const ended = (): void => {
@@ -87,9 +87,9 @@ export class LeaderSearch {
     void exchange.ended.then(ended);
   }
 
-  #beginRound(): void {
+  #beginPass(): void {
     const { endpoints, discovery } = this.#options;
-    this.#round = { number: this.#round.number + 1, startMs: performance.now() };
+    this.#pass = { number: this.#pass.number + 1, startMs: performance.now() };
     const candidates = endpoints.candidates();
     // A new client has not asked the other addresses for their cluster yet.
     if (candidates.length < endpoints.count) discovery?.refresh();
@@ -104,7 +104,7 @@ export class LeaderSearch {
 
   async #probe(url: string): Promise<void> {
     const exchange = this.#sender.askWhetherLeader(url);
-    const pending = { kind: "pending", exchange, round: this.#round.number } as const;
+    const pending = { kind: "pending", exchange, pass: this.#pass.number } as const;
     this.#probes.set(url, pending);
     const ended = await exchange.ended;
     if (this.#probes.get(url) !== pending) return;
@@ -132,7 +132,7 @@ export class LeaderSearch {
 
   #isSick(url: string, leaderTerm: number): boolean {
     const probe = this.#probes.get(url);
-    if (probe?.kind === "pending") return this.#round.number - probe.round >= silentRounds;
+    if (probe?.kind === "pending") return this.#pass.number - probe.pass >= silentPasses;
     return probe?.kind === "ready" ? probe.term < leaderTerm : probe?.kind === "unready";
   }
 
@@ -141,7 +141,7 @@ export class LeaderSearch {
     for (const probe of this.#probes.values()) {
       if (probe.kind !== "pending") continue;
       const { exchange } = probe;
-      void exchange.ended.then(afterQuietly(roundMs, () => exchange.giveUp()));
+      void exchange.ended.then(afterQuietly(passMs, () => exchange.giveUp()));
     }
   }
 }

@@ -3,16 +3,16 @@
  * any number of times. A write is sent again only if it certainly was not executed, or if it has an
  * idempotency key, so that the nodes execute it once.
  *
- *   1. In each round, every node that can be asked gets the call, one after the other.
+ *   1. In each *pass*, every node that can be asked gets the call, one after the other.
  *   2. The node that leads, or has answered last, comes first.
  *   3. An error that another node may not have (no leader, overloaded, stale …) leads to the next node.
  *   4. A node that stays silent is asked alone for its share of the time, its *head start*, or until it is sick and another node leads.
- *   5. After a pause, the next round begins, until the time limit of the call.
+ *   5. After a pause, the next pass begins, until the time limit of the call.
  *
- * A connection that was kept from an earlier request may have died without a sign. So if the last node of a round is silent,
+ * A connection that was kept from an earlier request may have died without a sign. So if the last node of a pass is silent,
  * it gets the request again on another connection after each quarter of the `timeout`, and the first result counts.
  *
- * With `eachNodeOnce` there is one round. A silent node then keeps its request when its head start is over, the
+ * With `eachNodeOnce` there is one pass. A silent node then keeps its request when its head start is over, the
  * next node is asked as well, and the first result counts. So a frozen node costs one head start, and a slow node
  * still has all of the time.
  *
@@ -70,12 +70,12 @@ export interface RequestLoopOptions extends Ways, VerdictsOptions {
   readonly shard?: number | undefined;
 }
 
-/** Pauses between rounds grow from the first to the maximum. Each is drawn between half of it and all of it. */
+/** Pauses between passes grow from the first to the maximum. Each is drawn between half of it and all of it. */
 const pauseMsFirst = 50;
 const pauseMsMax = 1_000;
-const roundsMax = 1_000;
-/** The rounds of a call whose arguments one node has rejected. A node with newer code may fail for a moment, as in an election. */
-const argumentRoundsMax = 3;
+const passesMax = 1_000;
+/** The passes of a call whose arguments one node has rejected. A node with newer code may fail for a moment, as in an election. */
+const argumentPassesMax = 3;
 /** The minimum time that a node has for its answer before the next node is asked. */
 const shareMsMin = 1_000;
 /** The minimum time for the answer to a write: a node without a leader holds a request for two seconds before it rejects it. */
@@ -84,7 +84,7 @@ const writeShareMsMin = 2_500;
 const headStartMsMax = 1_000;
 /** An uncut call with at most this wait counts as a slow write, so that a dead connection is noticed as soon. */
 const shortWaitMsMax = 250;
-/** The maximum number of connections on which the last node of a round gets one call. */
+/** The maximum number of connections on which the last node of a pass gets one call. */
 const connectionsTriedMax = 4;
 /** The minimum time for which a long read is trusted that runs beside an earlier request of its call. */
 const furtherReadMsMin = 60_000;
@@ -111,8 +111,8 @@ interface Progress extends Effort {
   readonly keyspaceIdOf: ((earlier: EarlierTries) => string | null) | undefined;
 }
 
-/** The state of one round. */
-interface Round extends Progress {
+/** The state of one pass. */
+interface Pass extends Progress {
   readonly asked: Set<string>;
   readonly running: ReadonlySet<Exchange>;
   readonly headStartMs: number;
@@ -190,17 +190,17 @@ export class RequestLoop {
     const progress = { limit, misses, gaps, keyspaceIdOf, timeoutMs, eachNodeOnce };
     try {
       if (call.isExclusive === true) await this.#findNode(call);
-      for (let round = 0; round < roundsMax; round++) {
+      for (let pass = 0; pass < passesMax; pass++) {
         const reply = await this.#askEach(call, progress);
         if (reply !== null) return reply;
         if (gaps.isFinal) break;
         // Rejected arguments are most likely wrong, so the client does not wait for a node that is down.
-        const mayFindNewerCode = misses.awaitsRunningNode && round + 1 < argumentRoundsMax;
+        const mayFindNewerCode = misses.awaitsRunningNode && pass + 1 < argumentPassesMax;
         if (misses.wrongArgument !== null && !mayFindNewerCode) break;
         // An absent node may come back with the code.
         if (misses.isMethodLacking && this.#options.endpoints.absent().length === 0) break;
         if (eachNodeOnce || misses.isHopeless || misses.isTooLate(limit.leftMs)) break;
-        await pauseAfter(round, limit.signal);
+        await pauseAfter(pass, limit.signal);
         if (limit.isOver) break;
       }
       const error = gaps.error ?? misses.wrongArgument;
@@ -237,7 +237,7 @@ export class RequestLoop {
     let compacted: KvError | null = null;
     try {
       if (call.isExclusive === true) await this.#findNode(call);
-      for (let round = 0; round < roundsMax; round++) {
+      for (let pass = 0; pass < passesMax; pass++) {
         const asked = new Set<string>();
         let mayRemember = false;
         for (;;) {
@@ -258,7 +258,7 @@ export class RequestLoop {
         if ((eachNodeOnce || misses.isHopeless) && lostAt === null) break;
         // The next try needs the whole wait again.
         if (limit.leftMs < (call.waitMs ?? 0)) break;
-        await pauseAfter(round, limit.signal);
+        await pauseAfter(pass, limit.signal);
         if (limit.isOver) break;
       }
       throw limit.abortion ?? compacted ?? misses.errorAfter(limit);
@@ -267,9 +267,9 @@ export class RequestLoop {
     }
   }
 
-  // ------------------------------------------------------------------ one round
+  // ------------------------------------------------------------------ one pass
 
-  /** Null if no node has given a result, and another round may help. */
+  /** Null if no node has given a result, and another pass may help. */
   async #askEach(call: Call, progress: Progress): Promise<Reply | null> {
     const { limit, misses, gaps, eachNodeOnce, timeoutMs } = progress;
     const { endpoints } = this.#options;
@@ -360,8 +360,8 @@ export class RequestLoop {
     running.clear();
   }
 
-  #send(url: string, call: Call, round: Round): Exchange {
-    const { limit, misses, eachNodeOnce, timeoutMs, asked, running, headStartMs } = round;
+  #send(url: string, call: Call, pass: Pass): Exchange {
+    const { limit, misses, eachNodeOnce, timeoutMs, asked, running, headStartMs } = pass;
     const { endpoints, fetch, direct, longReadTimeoutMs } = this.#options;
     const left = Math.max(1, endpoints.countBeside(asked));
     const needsNewConnection = asked.has(url) || misses.wasSilent(url);
@@ -376,7 +376,7 @@ export class RequestLoop {
     });
     const { method, body, repeatable } = call;
     const path = this.#pathOf(call) + (call.timing?.(times) ?? "");
-    const keyspaceId = round.keyspaceIdOf?.({
+    const keyspaceId = pass.keyspaceIdOf?.({
       metId: misses.keyspaceId,
       perhapsDone: misses.perhapsDone || running.size > 0,
     });
@@ -561,8 +561,8 @@ const isPlain = (call: Call): boolean =>
   call.timing === undefined &&
   !isHeld(call);
 
-const pauseAfter = (round: number, signal: AbortSignal): Promise<void> => {
-  const pauseMs = Math.min(pauseMsMax, pauseMsFirst * 2 ** Math.min(round, 10));
+const pauseAfter = (pass: number, signal: AbortSignal): Promise<void> => {
+  const pauseMs = Math.min(pauseMsMax, pauseMsFirst * 2 ** Math.min(pass, 10));
   return pause(pauseMs * (0.5 + Math.random() / 2), signal);
 };
 
@@ -600,7 +600,7 @@ async function firstEndedWhileAlive(
   return null;
 }
 
-/** `left`: the number of nodes that have not been asked in this round. */
+/** `left`: the number of nodes that have not been asked in this pass. */
 function timesOf(
   call: Call,
   { leftMs, left, timeoutMs }: { leftMs: number; left: number; timeoutMs: number },

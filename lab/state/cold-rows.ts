@@ -10,7 +10,7 @@ import { prefixRange, type KeyRange } from "../../server/state/commands/key-rang
 import type { Row } from "../../server/state/commands/row.ts";
 import { compareDeadlines, expiredPerEntry } from "../../server/state/rows/deadlines.ts";
 import { leaseOfKey } from "../../server/state/rows/hidden-rows.ts";
-import { fetchRounds, roundsOf } from "../../server/state/keys/fetch-rounds.ts";
+import { fetchStages, stagesOf } from "../../server/state/keys/fetch-stages.ts";
 import type { Fetching, Need, PlainNeed } from "../../server/state/keys/prefetch.ts";
 import type { RowState, ScanOptions } from "../../server/state/rows/rows.ts";
 
@@ -55,8 +55,8 @@ export class ColdRows {
 
   /** Reading `rows` must cost nothing. */
   prefetch(needs: readonly Need[], rows: RowState): Fetching | null {
-    return fetchRounds(roundsOf(needs, rows), {
-      fetch: (round) => this.#fetch(round, rows),
+    return fetchStages(stagesOf(needs, rows), {
+      fetch: (stage) => this.#fetch(stage, rows),
       canFetch: () => true,
     });
   }

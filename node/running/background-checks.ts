@@ -1,7 +1,7 @@
 /**
  * Verifies old parts of the log and all rows in the background, so that damage is found early.
  *
- * A *round* verifies one segment, or some rows. It first prefetches them. Then it runs in steps of about a millisecond, within
+ * A *pass* verifies one segment, or some rows. It first prefetches them. Then it runs in steps of about a millisecond, within
  * the share of the time that the background work of all replicas has.
  */
 
@@ -11,9 +11,9 @@ import type { KeyRange } from "../../server/state/commands/key-range.ts";
 import type { Fetching, Prefetcher } from "../../server/state/keys/prefetch.ts";
 
 const stepMs = 1;
-/** Time between two rounds for the log. */
+/** Time between two passes for the log. */
 const logEveryMs = 2_000;
-/** The rate at which rows are read. After a large value, rounds are skipped until the average is right. */
+/** The rate at which rows are read. After a large value, passes are skipped until the average is right. */
 const stateEveryMs = 1_000;
 const stateBytesMax = 64 << 10;
 const stateRowsMax = 256;
@@ -37,7 +37,7 @@ export interface NodeCheckOptions {
   readonly failed: (error: unknown) => void;
 }
 
-interface Round {
+interface Pass {
   readonly fetching: Fetching | null;
   readonly step: (isOver: () => boolean) => "more" | "done";
 }
@@ -48,13 +48,13 @@ export class BackgroundChecks {
   #verifier: Timer;
   /** Bytes that were read ahead of the allowed rate. */
   #debt = 0;
-  /** The rows of the last round. The next round prefetches a few more. */
+  /** The rows of the last pass. The next pass prefetches a few more. */
   #rowCount = stateRowsMax;
   #isStopped = false;
 
   constructor(options: NodeCheckOptions) {
     this.#options = options;
-    this.#scrubber = this.#repeat(logEveryMs, () => this.#logRound());
+    this.#scrubber = this.#repeat(logEveryMs, () => this.#logPass());
     this.#verifier = this.#verifying();
   }
 
@@ -65,10 +65,10 @@ export class BackgroundChecks {
   }
 
   #verifying(): Timer {
-    return this.#repeat(stateEveryMs, () => this.#stateRound());
+    return this.#repeat(stateEveryMs, () => this.#statePass());
   }
 
-  #logRound(): Round | null {
+  #logPass(): Pass | null {
     const { log, prefetchFile } = this.#options;
     const path = log.unverifiedPath;
     if (path === null) return null;
@@ -81,7 +81,7 @@ export class BackgroundChecks {
     };
   }
 
-  #stateRound(): Round | null {
+  #statePass(): Pass | null {
     const { machine } = this.#options;
     this.#debt = Math.max(0, this.#debt - stateBytesMax);
     if (this.#debt >= stateBytesMax) return null;
@@ -116,20 +116,20 @@ export class BackgroundChecks {
     });
   }
 
-  /** Begins a round every `everyMs`, unless the last one still runs. */
-  #repeat(everyMs: number, begin: () => Round | null): Timer {
+  /** Begins a pass every `everyMs`, unless the last one still runs. */
+  #repeat(everyMs: number, begin: () => Pass | null): Timer {
     const { clock, time } = this.#options;
-    let round: Round | null = null;
+    let pass: Pass | null = null;
     const step = (): void => {
-      if (round !== null && time.measure(stepMs, round.step) === "more") next();
-      else round = null;
+      if (pass !== null && time.measure(stepMs, pass.step) === "more") next();
+      else pass = null;
     };
     const next = (): void => time.schedule(() => this.#guarded(step));
     return clock.every(everyMs, () => {
-      if (round !== null) return;
-      round = begin();
-      if (round?.fetching) round.fetching(next);
-      else if (round !== null) next();
+      if (pass !== null) return;
+      pass = begin();
+      if (pass?.fetching) pass.fetching(next);
+      else if (pass !== null) next();
     });
   }
 

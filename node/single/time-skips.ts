@@ -19,8 +19,8 @@ import { nextTurn } from "../process/real-time.ts";
 import type { SkippingClock } from "./skipping-clock.ts";
 
 const calmTurns = 20;
-/** A round is a turn of the event loop in which writes were applied. */
-const roundsBeforeHold = 20;
+/** Counts the turns of the event loop in which writes were applied. */
+const busyTurnsBeforeHold = 20;
 /** A program that writes without a pause has no calm. After this many writes, any moment without a pending write is enough. */
 const busyEntries = 1_000;
 const entriesMax = 100_000;
@@ -67,14 +67,14 @@ export async function skipOn(kv: object, duration: Duration): Promise<number> {
 async function whenCalm<T>({ server, holds }: Skippable, run: () => T): Promise<T> {
   const first = writesOf(server);
   try {
-    for (let turns = 0, rounds = 0, last = first; ;) {
+    for (let turns = 0, busyTurns = 0, last = first; ;) {
       await nextTurn();
       if (server.isOver)
         throw new Error("`skipTime` needs a running node, but the node has stopped");
       const now = writesOf(server);
       const hasApplied = now.applied !== last.applied;
       turns = now.isPending || hasApplied ? 0 : turns + 1;
-      if (hasApplied && ++rounds === roundsBeforeHold) holds.add(run);
+      if (hasApplied && ++busyTurns === busyTurnsBeforeHold) holds.add(run);
       last = now;
       const isBusy = now.applied - first.applied >= busyEntries;
       if (turns >= calmTurns || (isBusy && !now.isPending)) return run();

@@ -39,7 +39,7 @@ import { indexKeyOf } from "./jobs/job-index.ts";
 import { rangesOfStem } from "./jobs/reused-ids.ts";
 import { keysOfId } from "./jobs/single-jobs.ts";
 import { decodedCommandOf } from "./keys/newer-entry.ts";
-import type { KeyNeed, Need, PlainNeed, PlannedRow, RangeNeed, Rounds } from "./keys/prefetch.ts";
+import type { KeyNeed, Need, PlainNeed, PlannedRow, RangeNeed, Stages } from "./keys/prefetch.ts";
 import { seriesKey } from "./series/series-rows.ts";
 
 /** Commands for the catalog and for series have no needs. The catalog is small, and the rows of a series depend on other rows. */
@@ -120,12 +120,12 @@ class NeedList {
       return;
     }
     const timeMs = this.#timeMs;
-    function* rounds(_: unknown, keysMax: number): Rounds {
+    function* stages(_: unknown, keysMax: number): Stages {
       const list = new NeedList(timeMs);
       for (const item of items.slice(0, keysMax)) name(list, item);
       yield list.needs as PlainNeed[];
     }
-    this.needs.push({ kind: "rounds", rowCount: 3 * items.length, isEarly: true, rounds });
+    this.needs.push({ kind: "stages", rowCount: 3 * items.length, isEarly: true, stages });
   }
 
   command(command: ReturnType<typeof decodeCommand>): void {

@@ -2,7 +2,7 @@
  * The requests that a node holds, because their workers wait for a job. Nothing here is replicated: it only decides when a
  * take is proposed.
  *
- * A take that is proposed right behind an add shares its round of Raft, and gets its job. So each new job ends the wait of the
+ * A take that is proposed right behind an add shares its replication, and gets its job. So each new job ends the wait of the
  * take that has waited longest. `server/features/jobs/job-queues.ts` has the other reasons to end a wait.
  */
 

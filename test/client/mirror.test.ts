@@ -144,8 +144,8 @@ for (const seed of [1, 2, 3]) {
         }
         assert.is(textOf([...replayed.values()]), textOf([...mirror]));
       });
-      // How many bytes a connection carries depends on the timing, so the rounds continue until one has broken.
-      for (let round = 0; round < 16 || (scene.breaks === 0 && round < 1_000); round++) {
+      // How many bytes a connection carries depends on the timing, so the cycles continue until one has broken.
+      for (let cycle = 0; cycle < 16 || (scene.breaks === 0 && cycle < 1_000); cycle++) {
         for (let count = random.below(12); count >= 0; count--) await scene.write();
         if (random.below(6) === 0) scene.disconnect();
         if (random.below(8) === 0) await scene.restart();

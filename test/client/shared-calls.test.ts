@@ -95,7 +95,7 @@ function drawCall(
   ]);
 }
 
-/** The results, errors and rows of some rounds of calls. In place of each revision stands the round that made it. */
+/** The results, errors and rows of some cycles of calls. In place of each revision stands the cycle that made it. */
 async function transcript(seed: number, isTogether: boolean) {
   const lines: string[] = [];
   let batches: string[] = [];
@@ -103,20 +103,20 @@ async function transcript(seed: number, isTogether: boolean) {
     const random = new SeededRandom(seed);
     await store.sessions.grantLease(60_000);
     const ends: number[] = [];
-    // A transaction that only reads has the revision of the mark if it is before all writes of the next round.
-    const roundOf = (revision: unknown): number =>
+    // A transaction that only reads has the revision of the mark if it is before all writes of the next cycle.
+    const cycleOf = (revision: unknown): number =>
       ends.filter((end) => end <= Number(revision)).length;
     const shown = (name: string, part: unknown): unknown => {
-      if (/^(createR|r)evision$/.test(name)) return part && `round ${roundOf(part)}`;
+      if (/^(createR|r)evision$/.test(name)) return part && `cycle ${cycleOf(part)}`;
       if (name === "message")
         return String(part).replace(
           /(?<=has revision |ETag is ")\d+/,
-          (text) => `${roundOf(text)}`,
+          (text) => `${cycleOf(text)}`,
         );
       if (part instanceof Uint8Array) return Buffer.from(part).toString("hex");
       return typeof part === "bigint" ? `${part}n` : part instanceof Entry ? { ...part } : part;
     };
-    for (let round = 0; round < 12; round++) {
+    for (let cycle = 0; cycle < 12; cycle++) {
       const endings: Promise<unknown>[] = [];
       for (const key of times(20, (at) => `k${at}`)) {
         const ending = drawCall(random, key)(kv, store.rows.get(key)?.revision ?? 0);
@@ -148,14 +148,14 @@ test("a call in a batch has the result, the error and the effect that it has alo
 test("calls with options share one request", () =>
   withPaths(async ({ kv, paths }) => {
     const { signal } = new AbortController();
-    for (const round of [1, 2]) {
+    for (const cycle of [1, 2]) {
       const [, count, failed] = await Promise.all([
         kv.put("a", "v", { ttl: "1m", signal }),
         kv.incr("b"),
         kvErrorOf(kv.delete("c", { ifMatch: 1 })),
         kv.txn().do({ op: "incr", key: "d" }).commit(),
       ]);
-      assert.equal([count.value, failed.code], [round, "condition_failed"]);
+      assert.equal([count.value, failed.code], [cycle, "condition_failed"]);
     }
     assert.equal(paths, Array(2).fill("/v1/batch/calls"));
   }));
@@ -340,7 +340,7 @@ test("while a disk is full, no part of a chain is executed, so each call has a c
 
 test("calls for ten full requests are executed once each, and in order on each key", () =>
   withPaths(async ({ kv, store, paths }) => {
-    const rounds = times(320, (at) =>
+    const cycles = times(320, (at) =>
       Promise.all([
         kv.incr("n"),
         kv.put("last", `${at}`, { ttl: "1h" }),
@@ -351,7 +351,7 @@ test("calls for ten full requests are executed once each, and in order on each k
           .commit(),
       ]),
     );
-    const ended = await Promise.all(rounds);
+    const ended = await Promise.all(cycles);
     assert.is(new Set(ended.map(([{ value }]) => value)).size, 320);
     assert.is(new Set(ended.map(([{ revision }]) => revision)).size, 320);
     for (const [at, [, put, failed]] of ended.entries()) {

@@ -17,7 +17,7 @@ const kv = connect(endpoints, {
 });
 const over = new AbortController();
 process.stdin.on("end", () => over.abort()).resume();
-let rounds = 0;
+let cycles = 0;
 
 async function call(key: string): Promise<void> {
   for (let nth = 0; !over.signal.aborted; nth++) {
@@ -26,7 +26,7 @@ async function call(key: string): Promise<void> {
     const found = `${entry?.text()} at ${entry?.revision}`;
     const expected = `${key} ${nth} at ${revision}`;
     if (found !== expected) throw new Error(`found ${found}, expected ${expected}`);
-    if (++rounds % tellEvery === 0) console.log(rounds);
+    if (++cycles % tellEvery === 0) console.log(cycles);
   }
 }
 

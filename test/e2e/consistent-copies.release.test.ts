@@ -18,8 +18,8 @@ import { type Scope, scopedTest, shared } from "./scope.ts";
 import { scripts } from "./shell-scripts.ts";
 import { until } from "./wait.ts";
 
-const rounds = Array.from({ length: 20 }, (_, at) => at);
-const exact = rounds.map(() => ({ cents: 0, keys: [] }));
+const cycles = Array.from({ length: 20 }, (_, at) => at);
+const exact = cycles.map(() => ({ cents: 0, keys: [] }));
 
 /** Makes a backup or an export after every few transfers. Returns the paths of the copies. */
 async function copiesUnderLoad(scope: Scope) {
@@ -38,8 +38,8 @@ async function copiesUnderLoad(scope: Scope) {
     assert.not.match(err, "kv:");
   }
   const directory = scope.temporaryDirectory();
-  const backups = rounds.map((at) => join(directory, `backup-${at}`));
-  const exports = rounds.map((at) => join(directory, `export-${at}`));
+  const backups = cycles.map((at) => join(directory, `backup-${at}`));
+  const exports = cycles.map((at) => join(directory, `export-${at}`));
   // One copy at a time: a backup pauses the deliveries, which would hide a bug of another copy.
   await underLoad(kv, pay, async () => {
     for (const file of backups) await copy(`$kv backup ${file}`);

@@ -81,8 +81,8 @@ scenario("no client that disconnects ends a node", async (scope) => {
   for (let at = 0; at < 200; at++)
     await cluster.node(1).mustPut(`many/${at}`, value.slice(0, 5_000));
   const random = new Random(Number(process.env["KV_SEED"] ?? 1));
-  const rounds = Number(process.env["KV_ROUNDS"] ?? 1);
-  const cuts = Array.from({ length: rounds }, () => requests).flat();
+  const cycles = Number(process.env["KV_ROUNDS"] ?? 1);
+  const cuts = Array.from({ length: cycles }, () => requests).flat();
   const work = async (): Promise<void> => {
     for (let request = cuts.pop(); request !== undefined; request = cuts.pop()) {
       for (const { httpPort } of cluster.nodes) {

@@ -38,7 +38,7 @@ scenario("a sum is exact and a watch goes on, although leaders are killed", asyn
       acknowledged++;
     }
   });
-  for (let round = 0; round < 2; round++) {
+  for (let cycle = 0; cycle < 2; cycle++) {
     const before = acknowledged;
     await until("writes go on", 10_000, () => acknowledged > before + 50n);
     const victim = await cluster().leader();

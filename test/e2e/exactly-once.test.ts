@@ -87,11 +87,11 @@ scenario(
         done++;
       }
     });
-    for (let round = 1; round <= 3; round++) {
+    for (let cycle = 1; cycle <= 3; cycle++) {
       await until(
-        `${round * 15} requests are answered`,
+        `${cycle * 15} requests are answered`,
         30_000,
-        async () => done >= round * 15 || null,
+        async () => done >= cycle * 15 || null,
       );
       const leader = await cluster.leader(10_000);
       await leader.kill();

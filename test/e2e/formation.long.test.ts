@@ -76,10 +76,10 @@ scenario("a bootstrap forms nothing beside a node that has a cluster", async (sc
 });
 
 scenario("a node killed while the cluster forms finds its way in", async (scope) => {
-  for (let round = 0; round < 3; round++) {
+  for (let cycle = 0; cycle < 3; cycle++) {
     const cluster = await Cluster.prepare(scope);
     cluster.startAll();
-    const victim = cluster.node(round + 1);
+    const victim = cluster.node(cycle + 1);
     await until("some node knows the cluster", formationMs, async () => {
       const states = await Promise.allSettled(cluster.nodes.map((node) => node.status()));
       return states.some(({ status, ...rest }) => {
@@ -91,7 +91,7 @@ scenario("a node killed while the cluster forms finds its way in", async (scope)
     await cluster.whole();
     const ids = await Promise.all(cluster.nodes.map((node) => node.status()));
     assert.is(new Set(ids.map(({ clusterId }) => clusterId)).size, 1);
-    await victim.mustPut("k", `round ${round}`);
+    await victim.mustPut("k", `cycle ${cycle}`);
     await cluster.killAll();
   }
 });

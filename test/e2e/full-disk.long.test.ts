@@ -114,7 +114,7 @@ scenario(
     for (let i = 0; i < 10; i++) await leader.mustPut(`large${i}`, large);
     for (const node of cluster.nodes) disks.get(node)?.fill();
     for (const node of cluster.nodes) await refuses(node);
-    for (let round = 0; round < 3; round++) {
+    for (let cycle = 0; cycle < 3; cycle++) {
       await cluster.killAll();
       for (const node of cluster.nodes) disks.get(node)?.fill();
       cluster.startAll();

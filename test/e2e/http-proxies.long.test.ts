@@ -210,7 +210,7 @@ function scenarios(name: ProxyName, program: string): void {
     return;
   }
 
-  /** Waits until two rounds of requests are answered by all nodes except `absent`. */
+  /** Waits until two cycles of requests are answered by all nodes except `absent`. */
   async function untilServedWithout(absent: number | null): Promise<void> {
     const expected = [1, 2, 3].filter((id) => id !== absent).join();
     await until(`the proxy uses the nodes ${expected}`, 2 * formationMs, async () => {

@@ -113,7 +113,7 @@ scenario(
     const loads = endpoints.map(writeTo);
     scope.onEnd(async () => void (await Promise.all(loads.map((load) => load.end()))));
     const progress = (): Promise<unknown> => Promise.all(loads.map((load) => load.progress()));
-    for (let round = 0; round < 2; round++) {
+    for (let cycle = 0; cycle < 2; cycle++) {
       await progress();
       await runKv(scope, [...renewal(ca, tls), "--force"]);
       for (const { process: child } of cluster.nodes) child.signal("SIGHUP");

@@ -23,14 +23,14 @@ export async function assertJobsRunThroughKills(scope: Scope, kills: number): Pr
   };
   const stop = new AbortController();
   const working = queues.map((jobs) => jobs.work(handler, { concurrency: 4, signal: stop.signal }));
-  for (let round = 0; round < kills; round++) {
+  for (let cycle = 0; cycle < kills; cycle++) {
     const leader = await cluster.whole(patienceMs);
     const begun = new Promise<void>((resolve) => (onJob = resolve));
     // A job that was not acknowledged may be missing.
     const adding = Promise.allSettled(
       queues.map(async (jobs, at) => {
-        await jobs.add(`${round}/${at}`, { retry: [], delay: at });
-        added.push(`${round}/${at}`);
+        await jobs.add(`${cycle}/${at}`, { retry: [], delay: at });
+        added.push(`${cycle}/${at}`);
       }),
     );
     // When the first job begins, the other workers are taking their jobs.

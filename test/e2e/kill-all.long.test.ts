@@ -9,20 +9,20 @@ import { scenario } from "./scope.ts";
 import { sharedCluster } from "./shared-cluster.ts";
 import { until } from "./wait.ts";
 
-const rounds = isLongForm ? 5 : 2;
+const cycles = isLongForm ? 5 : 2;
 
 const wholeCluster = sharedCluster();
 
-scenario(`all nodes are killed ${rounds} times under load`, async (scope) => {
+scenario(`all nodes are killed ${cycles} times under load`, async (scope) => {
   const cluster = await wholeCluster();
   const load = CheckedLoad.start(cluster, { prefix: "all" });
   scope.onEnd(() => load.stop());
-  for (let round = 0; round < rounds; round++) {
+  for (let cycle = 0; cycle < cycles; cycle++) {
     await load.progresses(100, 15_000);
     await cluster.killAll();
     cluster.startAll();
     const leader = await cluster.whole();
-    await leader.mustPut("round", String(round), electionMs);
+    await leader.mustPut("cycle", String(cycle), electionMs);
   }
   await load.progresses(50, electionMs);
   await load.stop();
@@ -35,7 +35,7 @@ scenario("a follower killed again and again under load catches up each time", as
   const cluster = await wholeCluster();
   const load = CheckedLoad.start(cluster, { prefix: "follower" });
   scope.onEnd(() => load.stop());
-  for (let round = 0; round < rounds; round++) {
+  for (let cycle = 0; cycle < cycles; cycle++) {
     const [victim] = await cluster.followers();
     await victim?.kill();
     await load.progresses(50, electionMs);
@@ -52,11 +52,11 @@ scenario("a GET while a node replays its log waits or is refused, and is never o
   const leader = await cluster.leader();
   const [restarted] = await cluster.followers();
   assert.ok(restarted);
-  for (let round = 0; round < rounds; round++) {
+  for (let cycle = 0; cycle < cycles; cycle++) {
     const keys = Array.from({ length: 300 }, (_, i) => `key-${i}`);
-    await Promise.all(keys.map((key) => leader.mustPut(key, `of ${round}`)));
+    await Promise.all(keys.map((key) => leader.mustPut(key, `of ${cycle}`)));
     await restarted.kill();
-    await leader.mustPut("clock", `at ${round}`);
+    await leader.mustPut("clock", `at ${cycle}`);
     restarted.start();
     const answers: string[] = [];
     await until("a GET is answered", electionMs, async () => {
@@ -65,7 +65,7 @@ scenario("a GET while a node replays its log waits or is refused, and is never o
       return status === 200;
     });
     const given = answers.filter((answer) => answer !== "refused");
-    assert.equal(given, [`200 at ${round}`]);
+    assert.equal(given, [`200 at ${cycle}`]);
   }
 });
 

@@ -6,18 +6,18 @@ import { Cluster, electionMs } from "./cluster.ts";
 import { CheckedLoad } from "./load.ts";
 import { scenario } from "./scope.ts";
 
-const rounds = isLongForm ? 20 : 5;
+const cycles = isLongForm ? 20 : 5;
 
-scenario(`the leader is killed ${rounds} times under load`, async (scope) => {
+scenario(`the leader is killed ${cycles} times under load`, async (scope) => {
   const cluster = await Cluster.start(scope);
   const load = CheckedLoad.start(cluster);
   scope.onEnd(() => load.stop());
   await load.progresses(50, 10_000);
-  for (let round = 0; round < rounds; round++) {
+  for (let cycle = 0; cycle < cycles; cycle++) {
     const victim = await cluster.leader();
     await victim.kill();
     const next = await cluster.leader(promised(electionMs));
-    await next.mustPut("round", String(round));
+    await next.mustPut("cycle", String(cycle));
     victim.start();
     await cluster.whole();
     await load.progresses(20, electionMs);

@@ -137,11 +137,11 @@ function startLoad(scope: Scope, machines: Machines) {
   );
   scope.onEnd(() => kv.close());
   const keyspaces = [kv.keyspace("default"), kv.keyspace("shop")];
-  const load = { isOver: false, rounds: 0, keys: [] as string[] };
+  const load = { isOver: false, cycles: 0, keys: [] as string[] };
   const loading = (async () => {
-    for (; !load.isOver; load.rounds++) {
-      // Every round has the same shard keys.
-      const keys = Array.from({ length: 64 }, (_, at) => `cart/${at}/${load.rounds}`);
+    for (; !load.isOver; load.cycles++) {
+      // Every cycle has the same shard keys.
+      const keys = Array.from({ length: 64 }, (_, at) => `cart/${at}/${load.cycles}`);
       await Promise.all(keyspaces.flatMap((each) => keys.map((key) => each.put(key, key))));
       load.keys.push(...keys);
     }
@@ -150,8 +150,8 @@ function startLoad(scope: Scope, machines: Machines) {
   loading.catch(() => {});
   return {
     async goesOn(): Promise<void> {
-      const goal = load.rounds + 3;
-      await Promise.race([loading, until("the load goes on", stepMs, () => load.rounds >= goal)]);
+      const goal = load.cycles + 3;
+      await Promise.race([loading, until("the load goes on", stepMs, () => load.cycles >= goal)]);
     },
     async end(): Promise<void> {
       load.isOver = true;

@@ -174,8 +174,8 @@ scenario(
     const follower = new EventFollower(scope, first, "prefix=w/");
     await until("it watches", waitMs, () => follower.lastId);
     const written: string[] = [];
-    const write = async (round: string, isAsked = (_shard: number) => true): Promise<void> => {
-      for (const key of names.map((name) => `w/${round}${name.slice(2)}`)) {
+    const write = async (cycle: string, isAsked = (_shard: number) => true): Promise<void> => {
+      for (const key of names.map((name) => `w/${cycle}${name.slice(2)}`)) {
         if (!isAsked(shardOfKey(key, layout))) continue;
         const { revision } = await until(`a put of ${key}`, waitMs, async () => {
           const answer = await first.ask("PUT", `${base}/kv/${key}`, { body: key });

@@ -45,7 +45,7 @@ async function assertForgotten(node: ClusterNode, { revision, token }: Remembere
   assert.equal([watch.status, watch.json()["code"]], [410, "compacted"]);
 }
 
-/** Requests that arrive together share their round of the cluster. */
+/** Requests that arrive together share their round trip to the followers. */
 async function inGroups<T>(items: readonly T[], ask: (item: T) => Promise<void>): Promise<void> {
   for (let at = 0; at < items.length; at += 20)
     await Promise.all(items.slice(at, at + 20).map(ask));

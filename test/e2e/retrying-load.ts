@@ -7,7 +7,7 @@ import { pauseFor } from "./wait.ts";
 
 export interface RetryingLoadOptions {
   readonly clients?: number;
-  /** Between two rounds of a client: a write, and a read of what it wrote. */
+  /** Between two cycles of a client: a write, and a read of what it wrote. */
   readonly pauseMs?: number;
 }
 

@@ -54,18 +54,18 @@ async function roomScene(scope: Scope, size: number, diskBytes: number, history:
         file,
         ...flags,
       ),
-    /** Writes `count` keys, `rounds` times. */
+    /** Writes `count` keys, `cycles` times. */
     write: async ({
       count,
       valueBytes,
       keyBytes = 0,
-      rounds = 1,
-    }: Record<"count" | "valueBytes", number> & { keyBytes?: number; rounds?: number }) => {
+      cycles = 1,
+    }: Record<"count" | "valueBytes", number> & { keyBytes?: number; cycles?: number }) => {
       const text = randomBytes(valueBytes / 2).toString("hex");
       const width = Math.min(100, Math.ceil(200_000 / valueBytes));
       const put = (at: number) =>
         client.put(`row/${at % count}/`.padEnd(keyBytes, "k"), JSON.stringify({ at, text }));
-      for (let at = 0; at < rounds * count; at += width) {
+      for (let at = 0; at < cycles * count; at += width) {
         await Promise.all(Array.from({ length: width }, (_, nth) => put(at + nth)));
         // On a slow machine, pending checkpoints could fill the disk.
         for (const node of nodes)
@@ -116,7 +116,7 @@ export function drawnRoomTest(seed: number): void {
   const rowBytes = 300 + 1.5 * valueBytes + (keyBytes > 1_000 ? 20_000 : 6 * keyBytes);
   const count = Math.ceil(((0.05 + 0.08 * random.float()) * diskBytes) / rowBytes);
   const [shards, hasIndex] = [1 + random.below(4), keyBytes < 1_000 && random.below(3) === 0];
-  const [rounds, keepsHistory] = [1 + random.below(2), random.below(2) === 0];
+  const [cycles, keepsHistory] = [1 + random.below(2), random.below(2) === 0];
   const name = `seed ${seed}: a promised backup is made, and a rehearsed split ends at the named cost`;
 
   onSmallDisks(
@@ -126,7 +126,7 @@ export function drawnRoomTest(seed: number): void {
       if (hasIndex) await client.typed(json<{ at: number }>(), "row/").index(["at"]).create();
       // The size of this backup must not mislead the estimate for other data.
       await kv("backup", `${file}-empty`);
-      await write({ count, valueBytes, keyBytes, rounds });
+      await write({ count, valueBytes, keyBytes, cycles });
       const start = await settled();
       const cramp = () => places.forEach(({ disk }) => disk.fill((1.5 * diskBytes) / 8 + 1e6));
 

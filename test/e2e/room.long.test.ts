@@ -12,7 +12,7 @@ onSmallDisks(
   "a large history leaves the room for a backup, and the log says so",
   { history: "7d,20GB" },
   async ({ file, kv, places, write }) => {
-    await write({ count: 200, valueBytes: 100_000, rounds: 6 });
+    await write({ count: 200, valueBytes: 100_000, cycles: 6 });
     const { code, text } = await kv("backup", file);
     assert.is(code, 0, text);
     const { node } = must(places[0], "the node exists");

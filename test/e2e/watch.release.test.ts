@@ -38,8 +38,8 @@ scenario("watchers that read nothing are cut off, and take no memory that grows"
   scope.onEnd(() => reader.stop());
   const deaf = Array.from({ length: 20 }, () => deafWatcher(scope, node.httpPort));
   const value = "x".repeat(256 << 10);
-  const fill = async (rounds: number): Promise<void> => {
-    for (let round = 0; round < rounds; round++) await node.mustPut("w/large", value);
+  const fill = async (cycles: number): Promise<void> => {
+    for (let cycle = 0; cycle < cycles; cycle++) await node.mustPut("w/large", value);
   };
   // The history is full once.
   await fill(80);

@@ -8,18 +8,18 @@ import { scenario } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import { isLongForm, promised } from "./form.ts";
 
-const rounds = isLongForm ? 20 : 5;
+const cycles = isLongForm ? 20 : 5;
 
-scenario(`a frozen leader wakes up with a read waiting, ${rounds} times`, async (scope) => {
+scenario(`a frozen leader wakes up with a read waiting, ${cycles} times`, async (scope) => {
   const cluster = await Cluster.start(scope);
-  for (let round = 0; round < rounds; round++) {
+  for (let cycle = 0; cycle < cycles; cycle++) {
     const frozen = await cluster.whole();
-    await frozen.mustPut("clock", `before ${round}`);
+    await frozen.mustPut("clock", `before ${cycle}`);
     const connection = await ScopedConnection.open(scope, frozen.httpPort);
     const get = `GET /v1/kv/clock HTTP/1.1\r\nHost: 127.0.0.1:${frozen.httpPort}\r\n\r\n`;
     connection.write(get);
     await until("the answer of the old leader", 5_000, () =>
-      connection.received.includes(`before ${round}`),
+      connection.received.includes(`before ${cycle}`),
     );
     connection.received = "";
     frozen.process.signal("SIGSTOP");
@@ -30,7 +30,7 @@ scenario(`a frozen leader wakes up with a read waiting, ${rounds} times`, async 
       const leading = states.find(({ role }) => role === "leader");
       return leading && cluster.node(leading.nodeId);
     });
-    await next.mustPut("clock", `after ${round}`);
+    await next.mustPut("clock", `after ${cycle}`);
     // Only now is the read sent: its answer must know of the write.
     connection.write(get);
     frozen.process.signal("SIGCONT");
@@ -38,9 +38,9 @@ scenario(`a frozen leader wakes up with a read waiting, ${rounds} times`, async 
       return connection.isClosed || /\r\n\r\n[\s\S]+/.test(connection.received);
     });
     const answer = connection.received;
-    assert.not.match(answer, /before/, `round ${round}`);
+    assert.not.match(answer, /before/, `cycle ${cycle}`);
     if (!connection.isClosed) assert.match(answer, /^HTTP\/1\.1 (?:200|503|504) /);
-    if (answer.startsWith("HTTP/1.1 200")) assert.match(answer, new RegExp(`after ${round}$`));
+    if (answer.startsWith("HTTP/1.1 200")) assert.match(answer, new RegExp(`after ${cycle}$`));
     connection.destroy();
   }
   await cluster.whole();

@@ -79,10 +79,10 @@ scopedTest("a node survives power losses without ordinary syncs and hard links",
   volume.hold(node);
   node.start();
   await cluster.whole();
-  for (const round of ["foreground", "background"]) {
+  for (const cycle of ["foreground", "background"]) {
     // With a second replica, a node syncs in the background however fast its disk is.
-    if (round === "background") await createKeyspaceAt(node, { name: "second", replicas: 1 });
-    const keys = Array.from({ length: 50 }, (_, at) => `${round}-${at}`);
+    if (cycle === "background") await createKeyspaceAt(node, { name: "second", replicas: 1 });
+    const keys = Array.from({ length: 50 }, (_, at) => `${cycle}-${at}`);
     // Only the database has the first keys, and only the log has the last ones.
     for (const key of keys.slice(0, 40)) await node.mustPut(key, key);
     await writeUntilTrimmed(cluster);

@@ -18,9 +18,9 @@ import { lacksProgram, skipped } from "../harness/skipped.ts";
 import { startWitness } from "../harness/stalls.ts";
 import { freeze } from "./process-faults.ts";
 
-/** Time beyond the control. The nodes need about 3 s to find a sick disk, and an election may need a second round. */
+/** Time beyond the control. The nodes need about 3 s to find a sick disk, and an election may need a second try. */
 const extraReplacementMs = 7_000;
-/** Time beyond the control. The followers of a silent leader wait for 1.5 s, and an election may need a second round. */
+/** Time beyond the control. The followers of a silent leader wait for 1.5 s, and an election may need a second try. */
 const extraPutMs = 4_000;
 /** A node takes at most five seconds for a request, and waits two seconds for a leader. */
 const httpTimeoutMs = 9_000;

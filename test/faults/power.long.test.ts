@@ -12,35 +12,35 @@ import { losePower } from "./volume-faults.ts";
 import { Volume, whyNoVolumes } from "./volume.ts";
 import { World } from "./world.ts";
 
-const rounds = isLongForm ? 10 : 3;
+const cycles = isLongForm ? 10 : 3;
 
-scenario(`a single node loses power after an acknowledgement, ${rounds} times`, async (scope) => {
+scenario(`a single node loses power after an acknowledgement, ${cycles} times`, async (scope) => {
   const why = whyNoVolumes();
   if (why !== null) return skipped(why);
   const cluster = await Cluster.prepare(scope, { size: 1 });
   const node = cluster.node(1);
   const volume = new Volume(scope);
   volume.hold(node);
-  for (let round = 0; round < rounds; round++) {
+  for (let cycle = 0; cycle < cycles; cycle++) {
     node.start();
     await cluster.whole();
-    for (let before = 0; before < round; before++) {
-      assert.is((await node.get(`round-${before}`)).text, String(before));
+    for (let before = 0; before < cycle; before++) {
+      assert.is((await node.get(`cycle-${before}`)).text, String(before));
     }
-    await node.mustPut(`round-${round}`, String(round));
+    await node.mustPut(`cycle-${cycle}`, String(cycle));
     await node.kill();
     volume.cutPower();
     volume.restorePower();
   }
 });
 
-scenario(`all nodes lose power under load, ${rounds} times`, async (scope) => {
+scenario(`all nodes lose power under load, ${cycles} times`, async (scope) => {
   const why = whyNoVolumes();
   if (why !== null) return skipped(why);
   const world = await World.start(scope, { fakesClocks: false });
   const clients = FaultClients.start(world.cluster, { seed: 1 });
   scope.onEnd(() => clients.stop());
-  for (let round = 0; round < rounds; round++) {
+  for (let cycle = 0; cycle < cycles; cycle++) {
     await clients.progresses(100, 3 * electionMs);
     await losePower(world, world.cluster.nodes);
     await world.whole();

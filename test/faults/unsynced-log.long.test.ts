@@ -22,8 +22,8 @@ import { losePower } from "./volume-faults.ts";
 import { whyNoVolumes } from "./volume.ts";
 import { World } from "./world.ts";
 
-/** A round misses its aim if the leader is replaced before the writes, or if the system writes the log back by itself. */
-const roundsMax = 8;
+/** A cycle misses its aim if the leader is replaced before the writes, or if the system writes the log back by itself. */
+const cyclesMax = 8;
 
 /** Settles when the node has responded or ended. */
 type FlushRequest = (leader: ClusterNode) => Promise<unknown>;
@@ -47,8 +47,8 @@ const haveAny = (paths: readonly string[], keys: readonly string[]): boolean =>
   paths.some((path) => keys.some((key) => readFileSync(path).includes(key)));
 
 /** Puts five keys, each with its name as the value. Returns the acknowledged keys. */
-async function putKeys(leader: ClusterNode, round: number): Promise<string[]> {
-  const keys = Array.from({ length: 5 }, (_, at) => `unsynced-${round}-${at}`);
+async function putKeys(leader: ClusterNode, cycle: number): Promise<string[]> {
+  const keys = Array.from({ length: 5 }, (_, at) => `unsynced-${cycle}-${at}`);
   const responses = await Promise.all(
     keys.map((key) => leader.put(key, key, { timeoutMs: 9_000 }).catch(() => null)),
   );
@@ -75,12 +75,12 @@ async function assertIntact(world: World, keys: readonly string[]): Promise<void
 }
 
 /** Returns whether the leader's log has lost acknowledged writes. The checks must hold either way. */
-async function runRound(world: World, request: FlushRequest, round: number): Promise<boolean> {
+async function runCycle(world: World, request: FlushRequest, cycle: number): Promise<boolean> {
   const leader = await world.whole();
   const segments = filesOf(leader, "log", /\.log$/);
   const filter = [...segments.flatMap((path) => ["-P", path]), ...hangingSyncs];
   const tracing = await Tracing.attach(world.scope, leader, filter);
-  const keys = await putKeys(leader, round);
+  const keys = await putKeys(leader, cycle);
 
   let hasSettled = false;
   const settle = (): boolean => (hasSettled = true);
@@ -109,8 +109,8 @@ for (const [name, request] of Object.entries(flushRequests)) {
     const world = await World.start(scope, { fakesClocks: false });
     // With a second replica, a node syncs in the background however fast its disk is.
     await createKeyspaceAt(await world.whole(), { name: "second" });
-    for (let round = 0; round < roundsMax; round++)
-      if (await runRound(world, request, round)) return;
+    for (let cycle = 0; cycle < cyclesMax; cycle++)
+      if (await runCycle(world, request, cycle)) return;
     assert.unreachable("no power loss has taken acknowledged writes from the leader's log");
   });
 }

@@ -66,11 +66,11 @@ async function main(): Promise<void> {
   } else {
     console.log(`seeds from ${seed} on`);
     let going = chosen;
-    for (let round = 0; going.length > 0 && performance.now() < endMs; round++) {
+    for (let cycle = 0; going.length > 0 && performance.now() < endMs; cycle++) {
       const unbroken: Target[] = [];
       const runMs = Math.min(runMsMax, (endMs - performance.now()) / going.length);
       for (const target of going) {
-        if (await runFor(target, seed + round, runMs)) unbroken.push(target);
+        if (await runFor(target, seed + cycle, runMs)) unbroken.push(target);
       }
       going = unbroken;
     }

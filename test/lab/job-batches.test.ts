@@ -64,8 +64,8 @@ story(
     const proxy: ClientRelay = ({ path }, send) =>
       /revisions=|batch\/requests/.test(path) ? refusal(404, "not_found") : send();
     const { kv, requests } = sharing(lab, proxy, false);
-    for (const round of numbers(2)) {
-      const tickets = numbers(4).map((at) => kv.put(`${round}/${at}`, "", { ifNoneMatch: "*" }));
+    for (const cycle of numbers(2)) {
+      const tickets = numbers(4).map((at) => kv.put(`${cycle}/${at}`, "", { ifNoneMatch: "*" }));
       const all = [...(await Promise.all(tickets)), ...(await addAll(kv, numbers(4)))];
       assert.is(new Set(all.map(({ revision }) => revision)).size, 8);
     }

@@ -150,7 +150,7 @@ test("with leaders that die and handlers that time out, each job counts once", (
       await job.commit(kv.txn().do({ op: "incr", key: `paid/${job.id}` }));
     };
     const worker = startWorker(jobs, handler, { concurrency: 4, ttl: "600ms", timeout: "1s" });
-    for (let round = 0; round < 3; round++) {
+    for (let cycle = 0; cycle < 3; cycle++) {
       await lab.sleep("1500ms");
       const { leader } = lab;
       leader.kill();

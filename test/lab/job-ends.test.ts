@@ -114,7 +114,7 @@ story("`uniqueId` names one of the jobs of an id", async ({ kv }) => {
 
 story("one transaction adds one job of an id", async ({ kv }) => {
   const addition = { op: "addJob", queue: "q", value: "", ...untilTaken } as const;
-  for (let round = 0; round < 3; round++) {
+  for (let cycle = 0; cycle < 3; cycle++) {
     const { results } = await kv.txn().do(addition, addition).commit();
     assert.equal([results[0].id, results[0].added, results[1].added], ["sync", true, false]);
     await taken(kv.jobs("q"));
@@ -137,11 +137,11 @@ for (const options of [{ id: "poll", keepId: 0 }, untilEnded]) {
   story(`the job ${options.id} passes its id to its successor`, async ({ kv }) => {
     const jobs = kv.jobs("q");
     await jobs.add("0", options);
-    for (let round = 0; round < 3; round++) {
+    for (let cycle = 0; cycle < 3; cycle++) {
       const job = await taken(jobs);
-      const next = { op: "addJob", queue: "q", value: `${round + 1}`, ...options } as const;
+      const next = { op: "addJob", queue: "q", value: `${cycle + 1}`, ...options } as const;
       const { results } = await job.commit(kv.txn().do(next));
-      assert.equal([job.text(), results[0].added], [`${round}`, true]);
+      assert.equal([job.text(), results[0].added], [`${cycle}`, true]);
       assert.is((await jobs.get(options.id))?.state, "due");
     }
   });

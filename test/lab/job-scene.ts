@@ -9,8 +9,8 @@ export const story = (name: string, run: Story, nodes = 1): void =>
 
 /** Resolves when `holds` does. Rejects after a simulated minute. */
 export async function until(lab: Pick<Lab, "sleep">, holds: () => unknown): Promise<void> {
-  for (let round = 0; !(await holds()); round++) {
-    if (round === 600) throw new Error(`this never holds: ${String(holds)}`);
+  for (let cycle = 0; !(await holds()); cycle++) {
+    if (cycle === 600) throw new Error(`this never holds: ${String(holds)}`);
     await lab.sleep("100ms");
   }
 }

@@ -191,7 +191,7 @@ for (const [layout, options] of layouts) {
         () => one().burn(),
       ];
       const calls = lab.times(steps.length, async (at) => {
-        for (let round = 0; round < 15; round++) {
+        for (let cycle = 0; cycle < 15; cycle++) {
           // A call is rejected if its node dies.
           await steps[at]?.().catch(() => {});
           await lab.sleep(40 * lab.random());

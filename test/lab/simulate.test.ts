@@ -44,7 +44,7 @@ const counting: Story = async (lab) => {
       await lab.sleep(10 + 90 * lab.random());
     }
   });
-  for (let round = 0; round < 2; round++) {
+  for (let cycle = 0; cycle < 2; cycle++) {
     await lab.sleep("300ms");
     const { leader } = lab;
     leader.kill();

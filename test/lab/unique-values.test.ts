@@ -62,7 +62,7 @@ recipe("of 20 callers with one address in two spellings, one gets it", async (la
 recipe("20 callers that change and delete five customers leave no wrong key", async (lab, on) => {
   const below = (end: number) => Math.floor(lab.random() * end);
   const verdicts: boolean[] = [];
-  for (let round = 0; round < 6; round++) {
+  for (let cycle = 0; cycle < 6; cycle++) {
     await lab.times(20, async (at) => {
       await lab.sleep(below(10));
       const tags = ["new", "vip", "a/b"].filter(() => below(2) === 0);

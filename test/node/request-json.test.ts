@@ -94,15 +94,15 @@ scenario("only its size limits the number of values in a signal or a call", asyn
 });
 
 scenario("the node does other work between large bodies that arrive together", async () => {
-  let rounds = 0;
+  let cycles = 0;
   const count = (): void => {
-    rounds++;
+    cycles++;
     counter = setImmediate(count);
   };
   let counter = setImmediate(count);
   const call = async (): Promise<number> => {
     await single().ask("/v1/objects/kind/a/method", { method: "POST", body: zeros(40_000) });
-    return rounds;
+    return cycles;
   };
   const answeredIn = await Promise.all(many(8, call));
   clearImmediate(counter);

@@ -20,15 +20,15 @@ import {
 } from "./upgrade-scene.ts";
 import { forceSnapshot, lead } from "./upgrade.ts";
 
-/** Adds a key to an index, which round 1 creates. Each node must find the keys of all rounds so far. */
-async function assertIndexFollows({ nodes }: Cluster, round: number): Promise<void> {
+/** Adds a key to an index, which cycle 1 creates. Each node must find the keys of all cycles so far. */
+async function assertIndexFollows({ nodes }: Cluster, cycle: number): Promise<void> {
   for (const node of nodes) {
     using kv = connect(urlOfNode(node), { discover: false, timeout: loadTimeoutMs });
-    const rounds = kv.typed(json<{ round: number }>(), "round/");
-    const byRound = rounds.index(["round"]);
-    if (round === 1) await byRound.create();
-    await rounds.put(String(round), { round });
-    assert.is(await byRound.count({ start: 1 }), round, `node ${node.id}`);
+    const cycles = kv.typed(json<{ cycle: number }>(), "cycle/");
+    const byCycle = cycles.index(["cycle"]);
+    if (cycle === 1) await byCycle.create();
+    await cycles.put(String(cycle), { cycle });
+    assert.is(await byCycle.count({ start: 1 }), cycle, `node ${node.id}`);
   }
 }
 

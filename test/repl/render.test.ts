@@ -91,7 +91,7 @@ function putBack(form: string): Uint8Array | null {
 
 test("a quoted form read back by put gives the same bytes, and all others are the text itself", () => {
   const next = numbers(0x5eed);
-  for (let round = 0; round < 5_000; round++) {
+  for (let cycle = 0; cycle < 5_000; cycle++) {
     const value = randomBytes(next);
     const form = renderValue(value);
     assert.not.match(form, unsafe);
@@ -103,7 +103,7 @@ test("a quoted form read back by put gives the same bytes, and all others are th
 test("different values never look the same", () => {
   const next = numbers(0xcafe);
   const seen = new Map<string, string>();
-  for (let round = 0; round < 20_000; round++) {
+  for (let cycle = 0; cycle < 20_000; cycle++) {
     const value = randomBytes(next);
     const hex = Buffer.from(value).toString("hex");
     const form = renderValue(value);

@@ -66,8 +66,8 @@ test("a loop, a wait and a loop that catches everything are ended, and the progr
 
 test("code that returns just as its time is over does not end the code after it", async () => {
   let count = 0;
-  for (let round = 0; round < 500; round++) {
-    const endMs = performance.now() + 0.7 + (round % 100) / 100;
+  for (let cycle = 0; cycle < 500; cycle++) {
+    const endMs = performance.now() + 0.7 + (cycle % 100) / 100;
     endAfter(1, () => {
       while (performance.now() < endMs);
     });
@@ -84,7 +84,7 @@ scenario("an end never comes inside a read of the database", async (scope) => {
   const reading = (): void => {
     for (;;) rows.all();
   };
-  for (let round = 0; round < 100; round++) assert.type(endAfter(2, reading), "string");
+  for (let cycle = 0; cycle < 100; cycle++) assert.type(endAfter(2, reading), "string");
   assert.is(rows.all().length, 20);
   database.close();
 });
@@ -101,7 +101,7 @@ const rowOf = (at: number) =>
 test("the cache of rows has no wrong row after ends at any point", () => {
   const cache = new RowCache();
   let at = 0;
-  for (let round = 0; round < 300; round++) {
+  for (let cycle = 0; cycle < 300; cycle++) {
     endAfter(1, () => {
       for (;;) cache.add(rowOf(++at));
     });
@@ -114,7 +114,7 @@ test("the buffer of rows lists every key after ends in the middle of a listing",
   const buffer = new RowBuffer();
   const listed = () => [...buffer.within({ start: "", end: afterEveryKey }, false)].length;
   let at = 0;
-  for (let round = 0; round < 64; round++) {
+  for (let cycle = 0; cycle < 64; cycle++) {
     for (let count = 0; count < 1_000; count++) {
       buffer.add(`${(++at * 7_919) % 100_003}`, {
         stored: null,
@@ -161,7 +161,7 @@ scenario("queries survive an end at any point, as after a pause of the process",
       assert.throws(() => database.prepare("SELECT absent"), /no such column/);
     }
   };
-  for (let round = 0; round < 200; round++) assert.is(endAfter(2, reading), "ended");
+  for (let cycle = 0; cycle < 200; cycle++) assert.is(endAfter(2, reading), "ended");
   assert.is(read().length, 2);
 });
 

@@ -165,7 +165,7 @@ export class RelayTrial {
   /** Ends the faults, and checks that everything ends, and no exception was thrown. */
   async settle(): Promise<void> {
     this.pair.fate = () => [1];
-    for (let round = 0; round < 3; round++) await this.run(6_000);
+    for (let cycle = 0; cycle < 3; cycle++) await this.run(6_000);
     assert.equal(this.pair.bugs, []);
     assert.is(this.pair.open, 0, "no exchange stays open");
     assert.is(this.pair.time.step(Infinity), false, "no timer stays");

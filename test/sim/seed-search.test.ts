@@ -44,7 +44,7 @@ test("a search fails unless the seed alone decides a run", async () => {
 
 test("draws from one stream do not change another stream", () => {
   const [quiet, busy] = [new SeededRandom(1), new SeededRandom(1)];
-  for (let round = 0; round < 3; round++) {
+  for (let cycle = 0; cycle < 3; cycle++) {
     busy.float();
     busy.stream("network").float();
     assert.is(busy.stream("clients").float(), quiet.stream("clients").float());

@@ -73,7 +73,7 @@ export interface SimResult {
  * every call so many round trips, in which it may have to catch up entry by entry.
  */
 const healingTimeouts = 60;
-const healingRoundTrips = 4;
+const healingCycleTrips = 4;
 /** The largest state that may have to be sent, in pieces as small as they are drawn. */
 const healingSnapshotBytes = 64 << 10;
 
@@ -262,7 +262,7 @@ class Simulation {
 
   async #runUntil(isDone: () => boolean, what: () => string): Promise<void> {
     const { limits, latencyMs, callsMax } = this.#options;
-    const catchingUpMs = healingRoundTrips * 2 * latencyMs * callsMax;
+    const catchingUpMs = healingCycleTrips * 2 * latencyMs * callsMax;
     const bytesPerTick = Math.min(limits.snapshotChunkBytes, limits.snapshotTickBytes);
     const sendingMs = (healingSnapshotBytes / bytesPerTick) * limits.tickMs;
     const waitMs = healingTimeouts * limits.electionTimeoutMs + catchingUpMs + sendingMs;

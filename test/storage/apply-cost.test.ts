@@ -24,7 +24,7 @@ const drawnCount = (random: Random): number =>
 test("the sums of numbers and texts equal those of zlib", () => {
   const random = new Random(1);
   const bytes = Buffer.alloc(8);
-  for (let round = 0; round < 3_000; round++) {
+  for (let cycle = 0; cycle < 3_000; cycle++) {
     const [before, count, text] = [random.below(2 ** 32), drawnCount(random), random.pick(texts)];
     for (const value of [count, -count, count / 7, count * 1e9])
       assert.is(sumDecimal(before, value) >>> 0, crc32(String(value), before));

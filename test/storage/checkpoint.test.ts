@@ -182,8 +182,8 @@ test("a checkpoint that a flush has completed is reported, so that the log is co
 
 test("the write-ahead log stays bounded if writes overtake every checkpoint", () => {
   copied(({ scene, walBytes }) => {
-    for (let round = 0; round < 100; round++) {
-      scene.put("k", new Uint8Array(1 << 20).fill(round));
+    for (let cycle = 0; cycle < 100; cycle++) {
+      scene.put("k", new Uint8Array(1 << 20).fill(cycle));
       scene.store.flush();
       scene.store.syncSome();
       assert.ok(walBytes() < 70 << 20, `${walBytes()} bytes`);

@@ -45,14 +45,14 @@ const once = (number: number): Command => ({
 function fill(scene: Scene, count: number): void {
   scene.do(transactionOf([], { op: "leaseGrant", ttlMs: 9_000 }));
   const lease = scene.store.applied.appliedIndex;
-  for (const round of [1, 2]) {
-    for (let number = 0; number < count; number += round) {
-      const value = utf8Bytes(`${round}:${number} `.repeat(number % 50 === 0 ? 900 : round));
+  for (const cycle of [1, 2]) {
+    for (let number = 0; number < count; number += cycle) {
+      const value = utf8Bytes(`${cycle}:${number} `.repeat(number % 50 === 0 ? 900 : cycle));
       const life = [{}, { ttlMs: 1_000 + number }, { lease }][number % 3];
       scene.do(
         transactionOf([], { op: "put", key: keyOf(number), value, contentType: null, ...life }),
       );
-      if (round === 2) scene.do(once(number));
+      if (cycle === 2) scene.do(once(number));
     }
     scene.store.flush();
   }

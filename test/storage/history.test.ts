@@ -202,7 +202,7 @@ test("lists at a revision go in steps, and have each group once", () => {
 test("the history stays within its size, and uses most of it", () => {
   const scene = new HistoryScene({ historyBytesMax: 100_000, historySegmentChanges: 30 });
   fill(scene, 600);
-  for (let round = 0; round < 30; round++) {
+  for (let cycle = 0; cycle < 30; cycle++) {
     fill(scene, 20);
     assert.ok(
       scene.disk.usedBytes <= 100_000 && scene.history.bytes > 80_000,
@@ -399,9 +399,9 @@ test("a watcher continues from the disk after a crash, and then from memory", ()
   const scene = new HistoryScene();
   const config = { kind: "prefix", prefix: "config/" } as const;
   const since = scene.put("config/a", "1");
-  for (let round = 0; round < 3; round++) {
+  for (let cycle = 0; cycle < 3; cycle++) {
     fill(scene, 700);
-    scene.transact(textPut("config/a", `${round}`), textPut("config/b", `${round}`));
+    scene.transact(textPut("config/a", `${cycle}`), textPut("config/b", `${cycle}`));
   }
   scene.machine.flush();
   scene.kill();

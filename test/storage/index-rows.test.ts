@@ -12,7 +12,7 @@ import {
 } from "../../server/state/commands/field-index.ts";
 import { keyBytesMax } from "../../server/state/commands/row.ts";
 import { entryRange } from "../../server/state/indexes/index-view.ts";
-import { roundsOf } from "../../server/state/keys/fetch-rounds.ts";
+import { stagesOf } from "../../server/state/keys/fetch-stages.ts";
 import { checkIndexes } from "../sim/index-checks.ts";
 import { copyState, roomy, wholeQuery, withScene, type Scene } from "./store-scene.ts";
 
@@ -90,7 +90,7 @@ function buildTwoIndexes(scene: Scene): void {
 function counted({ store }: Scene, id: number) {
   const query = { type: "count", range: entryRange(id, { equals: [] }), limit: 1_000 } as const;
   return store.readRows((rows) => {
-    const needs = [...roundsOf([must(needOf(query), "a count has a need")], rows)].flat();
+    const needs = [...stagesOf([must(needOf(query), "a count has a need")], rows)].flat();
     const fetched = needs.filter(
       (need) => need.kind === "key" && !need.key.startsWith("\0"),
     ).length;

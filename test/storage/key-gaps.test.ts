@@ -83,9 +83,9 @@ test("the states of queues are listed as in a map, whenever the rows are flushed
     const random = new Random(2);
     const prefixes = ["a/due/", "a/due/1/due/", "b/due/"];
     const rows = new Map<string, string>();
-    for (let round = 0; round < 1_500; round++) {
+    for (let cycle = 0; cycle < 1_500; cycle++) {
       const key = random.pick([...prefixes, "a/job/"]) + random.below(150);
-      const value = `${round}`.padEnd(random.below(30) === 0 ? 300 : 0);
+      const value = `${cycle}`.padEnd(random.below(30) === 0 ? 300 : 0);
       if (random.below(3) === 0 && rows.delete(key)) scene.delete(key);
       else {
         rows.set(key, value);
@@ -118,7 +118,7 @@ test("keys that come and go are found as in a map, whenever the rows are flushed
     const random = new Random(1);
     const drawKey = (): string => `${random.pick(starts)}${random.below(40)}`;
     const keys = new Set<string>();
-    for (let round = 0; round < 200; round++) {
+    for (let cycle = 0; cycle < 200; cycle++) {
       const changed = random.below(2) === 0 || keys.size === 0 ? drawKey() : random.pick([...keys]);
       if (keys.delete(changed)) scene.delete(changed);
       else scene.put(changed, String(keys.add(changed).size));

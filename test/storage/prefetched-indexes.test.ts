@@ -1,5 +1,5 @@
 /**
- * A prefetch finds the pages that indexes of values need. Only the pages of earlier rounds are readable: for the next round, for
+ * A prefetch finds the pages that indexes of values need. Only the pages of earlier stages are readable: for the next stage, for
  * the command or query, and for the flush.
  */
 
@@ -23,7 +23,7 @@ import {
 } from "../../server/state/commands/transaction.ts";
 import { indexListIn } from "../../server/state/indexes/index-list.ts";
 import { entryRange } from "../../server/state/indexes/index-view.ts";
-import { roundsOf } from "../../server/state/keys/fetch-rounds.ts";
+import { stagesOf } from "../../server/state/keys/fetch-stages.ts";
 import type { Need } from "../../server/state/keys/prefetch.ts";
 import { machines } from "../../server/state/machines.ts";
 import { needsOfEntry, needsOfWrite } from "../../server/state/needs.ts";
@@ -93,23 +93,23 @@ function testStored(name: string, run: (scene: Scene) => void): void {
   );
 }
 
-type Limits = readonly [roundsMax: number, pagesMax: number];
+type Limits = readonly [stagesMax: number, pagesMax: number];
 
 function fetchOnly(
   { path, store }: Scene,
   needs: readonly Need[],
-  [roundsMax, pagesMax]: Limits,
+  [stagesMax, pagesMax]: Limits,
 ): void {
   const pages = new Set<number>();
   const erase = (): void => writeFileSync(path, withPagesOnly(file, pages), { flag: "r+" });
-  let rounds = 0;
+  let stages = 0;
   erase();
-  for (const round of store.readRows((rows) => roundsOf(needs, rows))) {
-    for (const page of walkThrough(file, state, round).pages) pages.add(page);
+  for (const stage of store.readRows((rows) => stagesOf(needs, rows))) {
+    for (const page of walkThrough(file, state, stage).pages) pages.add(page);
     erase();
-    rounds++;
+    stages++;
   }
-  assert.ok(rounds <= roundsMax && pages.size <= pagesMax, `${rounds} rounds, ${pages.size} pages`);
+  assert.ok(stages <= stagesMax && pages.size <= pagesMax, `${stages} stages, ${pages.size} pages`);
 }
 
 const indexesOf = ({ store }: Scene) => store.readRows(indexListIn).indexes;
@@ -202,17 +202,17 @@ testStored("a count fetches no rows after the sweep", (scene) => {
   scene.store.lookup(query);
 });
 
-testStored("while the rows are cached, only a sample of the rounds runs", (scene) => {
+testStored("while the rows are cached, only a sample of the stages runs", (scene) => {
   scene.put("z", "");
   while (scene.store.isCold) scene.store.prefetch([{ kind: "key", key: "z", use: "read" }]);
   const [need] = needsOfEntry(scene.commandEntry(put(1, "{}")), indexesOf(scene));
-  assert.ok(need?.kind === "rounds");
+  assert.ok(need?.kind === "stages");
   let runs = 0;
-  function* rounds() {
+  function* stages() {
     runs++;
     yield [];
   }
-  for (let nth = 0; nth < 1_000; nth++) scene.store.prefetch([{ ...need, rounds }]);
+  for (let nth = 0; nth < 1_000; nth++) scene.store.prefetch([{ ...need, stages }]);
   assert.ok(runs > 0 && runs <= 50, `${runs} runs`);
 });
 

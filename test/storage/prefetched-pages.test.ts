@@ -9,7 +9,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Command, Query } from "../../server/state/commands/command.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
-import { roundsOf } from "../../server/state/keys/fetch-rounds.ts";
+import { stagesOf } from "../../server/state/keys/fetch-stages.ts";
 import type { Need } from "../../server/state/keys/prefetch.ts";
 import { needsOfCommand, needsOfEntry, needsOfQuery } from "../../server/state/needs.ts";
 import { firstTokenOf, putJobInOrder } from "../../server/store/new-jobs.ts";
@@ -65,9 +65,9 @@ function withOnly(needs: readonly Need[], pagesMax: number, run: (scene: Scene) 
     scene.store.flush();
     const dueDeadlines = (timeMs: number) =>
       scene.store.readRows((rows) => (rows as RowTable).deadlines.before(timeMs, 400));
-    const { pages, rounds } = walkThrough(file, { ...state, dueDeadlines }, needs);
+    const { pages, passes } = walkThrough(file, { ...state, dueDeadlines }, needs);
     assert.ok(pages.size <= pagesMax, `${pages.size} pages`);
-    assert.ok(rounds <= 12 + pages.size / 16, `${rounds} rounds for ${pages.size} pages`);
+    assert.ok(passes <= 12 + pages.size / 16, `${passes} passes for ${pages.size} pages`);
     writeFileSync(scene.path, withPagesOnly(file, pages), { flag: "r+" });
     run(scene);
   });
@@ -165,7 +165,7 @@ for (const [terms, optionsOf, pagesMax = 150] of [
       }
       scene.store.sync();
       needs = scene.store.readRows((rows) =>
-        [...roundsOf(needsOfCommand(take, 2_500), rows)].flat(),
+        [...stagesOf(needsOfCommand(take, 2_500), rows)].flat(),
       );
     });
     try {
@@ -195,10 +195,10 @@ test("an entry that adds and finishes jobs fetches all rows that its command nee
       const command = transactionOf([], operation);
       const needs = needsOfEntry(scene.commandEntry(command), []);
       assert.ok(
-        needs.every(({ kind }) => kind === "rounds"),
+        needs.every(({ kind }) => kind === "stages"),
         "the keys are not computed yet",
       );
-      const fetched = (named: Need[]) => scene.store.readRows((rows) => [...roundsOf(named, rows)]);
+      const fetched = (named: Need[]) => scene.store.readRows((rows) => [...stagesOf(named, rows)]);
       assert.equal(fetched(needs), fetched(needsOfCommand(command, 0)));
     }
   }));

@@ -2,7 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
-import { isPlain } from "../../server/state/keys/fetch-rounds.ts";
+import { isPlain } from "../../server/state/keys/fetch-stages.ts";
 import type { Need } from "../../server/state/keys/prefetch.ts";
 import { NeedWalk, type WalkedState } from "../../storage/prefetch/need-walk.ts";
 import { PageWalk } from "../../storage/prefetch/page-walk.ts";
@@ -45,7 +45,7 @@ export function walkedState(path: string): WalkedState {
 interface Walked {
   readonly pages: ReadonlySet<number>;
   /** How often the walk has waited for the disk, if all reads in flight end together. */
-  readonly rounds: number;
+  readonly passes: number;
   readonly ends: number;
 }
 
@@ -68,7 +68,7 @@ export const walkThrough = (file: Buffer, state: WalkedState, needs: readonly Ne
 
 /** No page of `file` is cached at first. */
 export function coldWalk(file: Buffer, begin: (walk: PageWalk) => void): Walked {
-  const walked = { pages: new Set<number>(), rounds: 0, ends: 0 };
+  const walked = { pages: new Set<number>(), passes: 0, ends: 0 };
   const pending: (() => void)[] = [];
   const bytesOf = (page: number): Buffer => file.subarray((page - 1) * pageBytes, page * pageBytes);
   const walk = new PageWalk({
@@ -84,6 +84,6 @@ export function coldWalk(file: Buffer, begin: (walk: PageWalk) => void): Walked 
   begin(walk);
   walk.onEnd = () => void walked.ends++;
   if (walk.run() === "done") walked.ends++;
-  for (; pending.length > 0; walked.rounds++) for (const run of pending.splice(0)) run();
+  for (; pending.length > 0; walked.passes++) for (const run of pending.splice(0)) run();
   return walked;
 }

@@ -13,7 +13,7 @@ export interface CurrentKeyspace extends Pick<RecordedKeyspace, "settings"> {
 }
 
 /** The newest states of all shards, each at some moment between the two times. */
-interface Round {
+interface Pass {
   readonly startMs: number;
   readonly endMs: number;
   readonly states: readonly GroupState[];
@@ -24,7 +24,7 @@ export class KeyspaceRecorder {
   readonly groups: readonly number[];
   readonly #recording: Recording;
   readonly #sources: readonly GroupSource[];
-  /** By shard. A shard has no feed until a round has found its position. */
+  /** By shard. A shard has no feed until a pass has found its position. */
   readonly #feeds: (GroupFeed | undefined)[];
   #point: ArchivePoint | null;
   #earlier: TimeSpan[];
@@ -102,16 +102,16 @@ export class KeyspaceRecorder {
       const base = feed?.currentBase();
       return feed && base ? [{ feed, base }] : [];
     });
-    const first = await this.#firstRound();
+    const first = await this.#firstPass();
     if (ready.length < this.groups.length) return;
     const isUnchanged = first.states.every(
       ({ revision }, at) => revision === this.#point?.shards[at]?.through,
     );
     // Revisions that have not moved since the last point were all the newest ones at one instant.
     const isCut = ready.length === 1 || isUnchanged;
-    const middle = isCut ? first : await this.#round();
-    const last = isCut ? first : await this.#round();
-    const stateIn = ({ states }: Round, at: number) => must(states[at], "a round has each shard");
+    const middle = isCut ? first : await this.#pass();
+    const last = isCut ? first : await this.#pass();
+    const stateIn = ({ states }: Pass, at: number) => must(states[at], "a pass has each shard");
     const reached = await Promise.all(
       ready.map(({ feed }, at) => feed.reach(stateIn(last, at).revision)),
     );
@@ -137,7 +137,7 @@ export class KeyspaceRecorder {
     this.#keep(middle, shards);
   }
 
-  #keep({ startMs, endMs }: Round, shards: ArchivePoint["shards"]): void {
+  #keep({ startMs, endMs }: Pass, shards: ArchivePoint["shards"]): void {
     const { log, seal, sequence } = this.#recording;
     const isFirst = this.#hasGap;
     if (isFirst) {
@@ -151,7 +151,7 @@ export class KeyspaceRecorder {
     if (isFirst) seal();
   }
 
-  async #round(): Promise<Round> {
+  async #pass(): Promise<Pass> {
     const { clock, clusterState } = this.#recording;
     const askedMs = clock.wallMs;
     const states = await Promise.all(
@@ -162,11 +162,11 @@ export class KeyspaceRecorder {
   }
 
   /** Also starts the missing feeds, and notices a cluster whose directories were replaced by older copies. */
-  async #firstRound(): Promise<Round> {
+  async #firstPass(): Promise<Pass> {
     const known = this.#feeds.map((feed) => feed?.state.through ?? 0);
-    const round = await this.#round();
-    if (this.#hasEnded) return round;
-    for (const [shard, { revision, state }] of round.states.entries()) {
+    const pass = await this.#pass();
+    if (this.#hasEnded) return pass;
+    for (const [shard, { revision, state }] of pass.states.entries()) {
       const last = this.#hasGap ? undefined : this.#point?.shards[shard];
       if (revision < (known[shard] ?? 0))
         this.#break(shard, `the cluster is back at revision ${revision}`);
@@ -181,7 +181,7 @@ export class KeyspaceRecorder {
         logBytes: 0,
       });
     }
-    return round;
+    return pass;
   }
 
   #feedOf(shard: number, state: FeedState): GroupFeed {

@@ -29,7 +29,7 @@ export class BodyQueue {
     const startMs = this.#clock.monotonicMs();
     const answer = parse();
     const tookMs = this.#clock.monotonicMs() - startMs;
-    // A heartbeat is due after several ticks, so one round of the event loop is too little after a long parse.
+    // A heartbeat is due after several ticks, so one turn of the event loop is too little after a long parse.
     if (tookMs < tickMs) this.#clock.soon(free);
     else this.#clock.after(Math.min(tookMs, 2 * heartbeatMs), free);
     return answer;

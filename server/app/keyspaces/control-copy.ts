@@ -68,7 +68,7 @@ export class ControlCopy {
   readonly #options: ControlCopyOptions;
   #last: { readonly index: number; readonly asked: ClockReading } | null = null;
   #running: Promise<unknown> = Promise.resolve();
-  /** The round that follows the running one. Null once it has begun. */
+  /** The refresh that follows the running one. Null once it has begun. */
   #next: Promise<Failure | null> | null = null;
   #timer: Timer | null = null;
 

@@ -5,10 +5,10 @@
  *   2. The node reads the taken jobs from its own data. A repeated request gets the stored result, and leaves out the jobs
  *      that have moved since. It names the jobs that have failed with their lease, so that the client can restore them.
  *   3. The node ends the due jobs that have no try left, and adds the occurrences of due schedules. A request for a single
- *      job that has got none then begins again, in another round.
+ *      job that has got none then begins again, in another try.
  *
- * Each round has an idempotency key that follows from the key of the request. So a repeated request gets the stored results
- * round by round.
+ * Each try has an idempotency key that follows from the key of the request. So a repeated request gets the stored results
+ * try by try.
  */
 
 import { scopedTo } from "../../api/access/key-scope.ts";
@@ -62,7 +62,7 @@ export class JobExchange {
 
   async run(asked: AskedJobs, once: JobWrite): Promise<Exchanged> {
     const isSingle = asked.count === 1 && asked.finish.length === 0;
-    /** The tokens that the last round had to settle, as text. */
+    /** The tokens that the last try had to settle, as text. */
     let settled = "";
     for (let number = 0; ; number++) {
       const key = number === 0 ? once : scopedTo(`round ${number}`, once);
@@ -156,7 +156,7 @@ export class JobExchange {
   }
 }
 
-/** The tokens that a step has met instead of a job to take, as text. They are stored, so a retry goes through the same rounds. */
+/** The tokens that a step has met instead of a job to take, as text. They are stored, so a repeated request makes the same tries. */
 function obstaclesIn(answer: TransactionAnswer): string {
   const step = answer.ok ? answer.results[0] : undefined;
   return step?.op === "nextJobs" && step.taken.length === 0 ? step.usedUp.join() : "";

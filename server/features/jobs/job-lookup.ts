@@ -48,7 +48,7 @@ const scanPageRows = 10_000;
 export async function findJob(access: QueueAccess, id: string): Promise<FoundJob> {
   const queued = await findInQueue(access, id);
   if (queued !== null) return queued;
-  /** The hints of the last round, as text. */
+  /** The hints of the last try, as text. */
   let tried: string | null = null;
   for (;;) {
     const hints = await eachQueue(access, (queue) => hintFor(access, queue, id));

@@ -1,10 +1,10 @@
 /**
  * The numbers of all queues on a node, for `/metrics`. A count scans the index of keys, so a scrape only reads the result of
- * the last *round*. A round surveys each queue of each replica with local reads, in steps and with prefetches.
+ * the last *survey*. A survey reads each queue of each replica with local reads, in steps and with prefetches.
  *
- *   1. A scrape starts the rounds. It waits briefly for the first round, so one request shows small queues.
- *   2. The pause after a round is so long that the rounds take a fiftieth of the time, also if they wait for the disk.
- *   3. The rounds end if the node has no queues, or if no scrape has arrived for some minutes. No timer remains.
+ *   1. A scrape starts the surveys. It waits briefly for the first survey, so one request shows small queues.
+ *   2. The pause after a survey is so long that the surveys take a fiftieth of the time, also if they wait for the disk.
+ *   3. The surveys end if the node has no queues, or if no scrape has arrived for some minutes. No timer remains.
  *
  * At most `namedQueuesMax` queues keep their names. The other queues of a replica are summed under the empty name.
  */
@@ -57,11 +57,11 @@ interface Measured {
   readonly usedMs: number;
 }
 
-interface ReplicaRound {
-  /** The revision and the log time at the start of the round. */
+interface ReplicaSurvey {
+  /** The revision and the log time at the start of the survey. */
   readonly revision: number;
   readonly logMs: number;
-  /** The start of the round, on the monotonic clock. */
+  /** The start of the survey, on the monotonic clock. */
   readonly startMs: number;
   readonly named: Map<string, Measured>;
   others: QueueNumbers | null;
@@ -70,15 +70,15 @@ interface ReplicaRound {
 export const namedQueuesMax = 100;
 /** An empty queue shows zeros for this time. */
 export const emptyShownMs = 15 * 60_000;
-/** The rounds continue for this time after a scrape. */
+/** The surveys continue for this time after a scrape. */
 export const unscrapedMsMax = 5 * 60_000;
-const firstRoundWaitMs = 200;
-/** A round uses up this many times its duration. */
+const firstSurveyWaitMs = 200;
+/** A survey uses up this many times its duration. */
 const timeFactor = 50;
-/** Unused time is saved up to this amount, so that one round on a busy node causes no long pause. */
+/** Unused time is saved up to this amount, so that one survey on a busy node causes no long pause. */
 const savedMsMax = 60_000;
 const pauseMsMin = 1_000;
-/** The whole process may have been suspended during a round. */
+/** The whole process may have been suspended during a survey. */
 const pauseMsMax = 10 * 60_000;
 
 const noJobs = { due: 0, delayed: 0, taken: 0, failed: 0, oldestDueMs: 0, paused: false };
@@ -108,7 +108,7 @@ function ownerOf(name: string, depth = 0): string {
 
 export class QueueMonitor {
   readonly #options: QueueMonitorOptions;
-  readonly #rounds = new Map<MonitoredReplica["store"], ReplicaRound>();
+  readonly #surveys = new Map<MonitoredReplica["store"], ReplicaSurvey>();
   readonly #ended = new EndedJobs(namedQueuesMax);
   #state: "idle" | "running" | "stopped" = "idle";
   #timer: Timer | null = null;
@@ -123,20 +123,20 @@ export class QueueMonitor {
     const { clock, replicas } = this.#options;
     this.#scrapedMs = clock.monotonicMs();
     if (this.#state === "idle" && this.#scrapedMs >= this.#pausedUntilMs)
-      await within(clock, firstRoundWaitMs, this.#run());
+      await within(clock, firstSurveyWaitMs, this.#run());
     // The shards of a keyspace share the series of the sum.
     const series = new Map<string, QueueFigures>();
     let ageMs = 0;
     for (const { keyspace, store } of replicas()) {
-      const round = this.#rounds.get(store);
-      if (round === undefined) continue;
-      const shown = Array.from(round.named, ([queue, { numbers }]) => ({ ...numbers, queue }));
-      if (round.others !== null) shown.push({ ...round.others, queue: "" });
+      const survey = this.#surveys.get(store);
+      if (survey === undefined) continue;
+      const shown = Array.from(survey.named, ([queue, { numbers }]) => ({ ...numbers, queue }));
+      if (survey.others !== null) shown.push({ ...survey.others, queue: "" });
       for (const own of shown) {
         const key = `${keyspace}\0${own.queue}`;
         const before = series.get(key);
         series.set(key, { ...own, ...(before && sumOf(before, own)), keyspace });
-        ageMs = Math.max(ageMs, clock.monotonicMs() - round.startMs);
+        ageMs = Math.max(ageMs, clock.monotonicMs() - survey.startMs);
       }
     }
     const queues = [...series.values()];
@@ -166,10 +166,10 @@ export class QueueMonitor {
   }
 
   get #namedCount(): number {
-    return [...this.#rounds.values()].reduce((count, { named }) => count + named.size, 0);
+    return [...this.#surveys.values()].reduce((count, { named }) => count + named.size, 0);
   }
 
-  /** Runs a round, and schedules the next one. Never rejects. */
+  /** Runs a survey, and schedules the next one. Never rejects. */
   async #run(): Promise<void> {
     const { clock, onBug } = this.#options;
     const startMs = clock.monotonicMs();
@@ -187,36 +187,37 @@ export class QueueMonitor {
   async #surveyAll(): Promise<void> {
     const replicas = this.#options.replicas();
     const stores = new Set(replicas.map(({ store }) => store));
-    for (const store of this.#rounds.keys()) if (!stores.has(store)) this.#rounds.delete(store);
+    for (const store of this.#surveys.keys()) if (!stores.has(store)) this.#surveys.delete(store);
     for (const replica of replicas) {
-      const round = this.#isStopped ? null : await this.#survey(replica);
+      const survey = this.#isStopped ? null : await this.#survey(replica);
       // After a failed read, the old numbers stay, and their age grows.
-      if (round !== null) this.#rounds.set(replica.store, round);
+      if (survey !== null) this.#surveys.set(replica.store, survey);
     }
   }
 
   /** Null if a read has failed. */
-  async #survey({ store, shardDepth }: MonitoredReplica): Promise<ReplicaRound | null> {
+  async #survey({ store, shardDepth }: MonitoredReplica): Promise<ReplicaSurvey | null> {
     const { clock } = this.#options;
-    const before = this.#rounds.get(store);
+    const before = this.#surveys.get(store);
     const [startMs, logMs] = [clock.monotonicMs(), store.logTime.ms];
     let page = await indexedQueues(store, null);
     if (!page.ok) return null;
     const { revision } = page;
-    const round: ReplicaRound = { revision, logMs, startMs, named: new Map(), others: null };
+    const survey: ReplicaSurvey = { revision, logMs, startMs, named: new Map(), others: null };
     const namedMax = namedQueuesMax - this.#namedCount + (before?.named.size ?? 0);
 
-    /** Returns false if the round cannot continue. */
+    /** Returns false if the survey cannot continue. */
     const add = async (name: string, isInIndex: boolean): Promise<boolean> => {
       const known = before?.named.get(name);
       const numbers =
-        unchanged(known, before, round) ?? (this.#isStopped ? null : await this.#read(store, name));
+        unchanged(known, before, survey) ??
+        (this.#isStopped ? null : await this.#read(store, name));
       if (numbers === null) return false;
       const isUsed = isInIndex || hasJobs(numbers);
       const usedMs = isUsed ? startMs : (known?.usedMs ?? -Infinity);
       if (startMs - usedMs > emptyShownMs) return true;
-      if (round.named.size < namedMax) round.named.set(name, { numbers, usedMs });
-      else round.others = sumOf(round.others ?? noJobs, numbers);
+      if (survey.named.size < namedMax) survey.named.set(name, { numbers, usedMs });
+      else survey.others = sumOf(survey.others ?? noJobs, numbers);
       return true;
     };
 
@@ -230,7 +231,7 @@ export class QueueMonitor {
         if (first.has(name) || (name !== indexed && (await isIndexed(store, name)))) continue;
         if (!(await add(name, true))) return null;
       }
-      if (page.next === null) return round;
+      if (page.next === null) return survey;
       page = await indexedQueues(store, page.next);
       if (!page.ok) return null;
     }
@@ -248,11 +249,11 @@ export class QueueMonitor {
 /** If nothing was written and no job waits for its time, a backlog only gets older. So it is not counted again. */
 function unchanged(
   known: Measured | undefined,
-  before: ReplicaRound | undefined,
-  round: ReplicaRound,
+  before: ReplicaSurvey | undefined,
+  survey: ReplicaSurvey,
 ): QueueNumbers | null {
-  if (known === undefined || before?.revision !== round.revision) return null;
+  if (known === undefined || before?.revision !== survey.revision) return null;
   const { due, delayed, taken, oldestDueMs } = known.numbers;
   if (due === 0 || delayed + taken > 0) return null;
-  return { ...known.numbers, oldestDueMs: oldestDueMs + round.logMs - before.logMs };
+  return { ...known.numbers, oldestDueMs: oldestDueMs + survey.logMs - before.logMs };
 }

@@ -96,7 +96,7 @@ const noSpaceMs = 10_000;
 /** A schedule can be ahead by less than this time although the clocks are right, for example after `unreadableMs`. */
 const aheadMsMin = 2 * unreadableMs;
 /** Maximum number of tries of a change while other requests change the schedule too. */
-const roundsMax = 20;
+const triesMax = 20;
 /** Maximum number of missed occurrences for which a declaration with new times adds jobs. */
 const owedMax = 100;
 const pageRowsMax = 100;
@@ -251,7 +251,7 @@ export async function changeSchedule(
   const id = scheduleIdOf(name);
   const paid = wanted?.catchUp === true ? await addOwedOccurrences(access, wanted) : null;
   if (paid?.ok === false) return notApplied(paid);
-  for (let round = 0; round < roundsMax; round++) {
+  for (let tries = 0; tries < triesMax; tries++) {
     const found = await findSchedule(access, name);
     if (!found.ok) return notApplied(found);
     const { rows, stored } = found;
@@ -279,7 +279,7 @@ export async function changeSchedule(
       );
     }
     const change: TransactionCommand = { op: "transaction", conditions, then, otherwise: [] };
-    const done = await store.transact(change, scopedTo(`round ${round}`, once));
+    const done = await store.transact(change, scopedTo(`round ${tries}`, once));
     if (!done.ok) return done;
     const existed = done.results.some((each) => each.op === "delete" && each.deleted === 1);
     if (done.succeeded) return { ok: true, existed, isAhead, nextMs, revision: done.revision };

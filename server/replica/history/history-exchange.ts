@@ -13,7 +13,7 @@
  * continues with the generation that was incomplete. Raft does not wait for any of this: the replica votes and serves.
  *
  * Meanwhile the receiver tells all members that it copies, and a leader removes no replica that it may need
- * (`steering.ts`, `membership.ts`). That ends by itself, because each round lowers the floor or uses up an attempt.
+ * (`steering.ts`, `membership.ts`). That ends by itself, because each inquiry lowers the floor or uses up an attempt.
  */
 
 import { unreachable } from "../../base/assert.ts";

@@ -1,6 +1,6 @@
 /**
  * The receiver's side of `history-exchange.ts`. A *search* begins when the replica starts or loses history. It consists of
- * *rounds*: each asks the members for one generation, and copies the best offer. It ends when no member has more.
+ * *inquiries*: each asks the members for one generation, and copies the best offer. It ends when no member has more.
  */
 
 import type { Limits } from "../../limits.ts";
@@ -60,7 +60,7 @@ export class HistoryFetcher {
   readonly #options: HistoryFetcherOptions;
   #search: Search;
   #isSearchOver = false;
-  #round: Asking | Reading | null = null;
+  #inquiry: Asking | Reading | null = null;
 
   constructor(options: HistoryFetcherOptions) {
     this.#options = options;
@@ -69,7 +69,7 @@ export class HistoryFetcher {
 
   /** False also while the search waits for members that are down. */
   get isBusy(): boolean {
-    return this.#round !== null;
+    return this.#inquiry !== null;
   }
 
   get onlySource(): NodeId | null {
@@ -81,28 +81,29 @@ export class HistoryFetcher {
     if (lossCount !== this.#search.lossCount) {
       this.#search = newSearch(lossCount);
       this.#isSearchOver = false;
-      this.#round = null;
+      this.#inquiry = null;
     }
-    if (this.#round?.kind === "asking") this.#choose(this.#round);
-    if (this.#round?.kind === "reading") this.#read(this.#round);
-    if (this.#round === null && !this.#isSearchOver) this.#ask();
+    if (this.#inquiry?.kind === "asking") this.#choose(this.#inquiry);
+    if (this.#inquiry?.kind === "reading") this.#read(this.#inquiry);
+    if (this.#inquiry === null && !this.#isSearchOver) this.#ask();
   }
 
   offered(from: NodeId, { round: id, offer }: HistoryMessageOf<"offer">): void {
-    const round = this.#round;
-    if (round?.kind !== "asking" || round.id !== id || !round.awaited.delete(from)) return;
+    const inquiry = this.#inquiry;
+    if (inquiry?.kind !== "asking" || inquiry.id !== id || !inquiry.awaited.delete(from)) return;
     this.#search.silences.delete(from);
     if (offer === null) this.#search.empty.add(from);
-    else round.offers.set(from, offer);
+    else inquiry.offers.set(from, offer);
   }
 
   received(from: NodeId, part: HistoryMessageOf<"part">, data: Uint8Array): void {
-    const round = this.#round;
-    if (round?.kind !== "reading" || round.from !== from || round.offer.id !== part.offerId) return;
-    const { segment, offset } = round.incoming.next;
+    const inquiry = this.#inquiry;
+    if (inquiry?.kind !== "reading" || inquiry.from !== from || inquiry.offer.id !== part.offerId)
+      return;
+    const { segment, offset } = inquiry.incoming.next;
     if (part.segment !== segment || part.offset !== offset) return;
-    if (data.byteLength === 0) this.#end(round, "failed");
-    else this.#add(round, data);
+    if (data.byteLength === 0) this.#end(inquiry, "failed");
+    else this.#add(inquiry, data);
   }
 
   #ask(): void {
@@ -121,7 +122,7 @@ export class HistoryFetcher {
     const want = { kind: "want", round: id, through } as const;
     const awaited = new Set(due.filter((to) => sendHistoryMessage(network, to, want)));
     if (awaited.size === 0) return;
-    this.#round = { kind: "asking", id, through, beganMs, awaited, offers: new Map() };
+    this.#inquiry = { kind: "asking", id, through, beganMs, awaited, offers: new Map() };
   }
 
   #choose({ through, beganMs, awaited, offers }: Asking): void {
@@ -133,7 +134,7 @@ export class HistoryFetcher {
     if (!isLate && ![...awaited].every(mayGoOn)) return;
     for (const id of isLate ? awaited : [])
       silences.set(id, { count: (silences.get(id)?.count ?? 0) + 1, atMs: nowMs });
-    this.#round = null;
+    this.#inquiry = null;
     if (copies.wantedThrough !== through) return;
     const failuresOf = (id: NodeId): number => failures.get(id) ?? 0;
     const best = [...offers].sort(
@@ -143,7 +144,7 @@ export class HistoryFetcher {
       const incoming = copies.accept(offer);
       if (incoming !== null) {
         this.#search.onlySource = offers.size === 1 ? from : null;
-        this.#round = {
+        this.#inquiry = {
           kind: "reading",
           from,
           offer,
@@ -158,24 +159,25 @@ export class HistoryFetcher {
   }
 
   /** One part at a time is in flight, and at most one is requested in a tick. So clients keep most of the node's time. */
-  #read(round: Reading): void {
+  #read(inquiry: Reading): void {
     const { limits, network } = this.#options;
-    const { from, offer, incoming } = round;
+    const { from, offer, incoming } = inquiry;
     const nowMs = this.#nowMs();
-    const isLost = !network.isConnected(from) || nowMs - round.heardMs >= limits.snapshotTimeoutMs;
-    if (offer.segments[incoming.next.segment]?.bytes === 0) this.#add(round, new Uint8Array());
-    else if (isLost) this.#end(round, "failed");
-    else if (nowMs - round.askedMs >= limits.snapshotRetryMs) {
-      round.askedMs = nowMs;
+    const isLost =
+      !network.isConnected(from) || nowMs - inquiry.heardMs >= limits.snapshotTimeoutMs;
+    if (offer.segments[incoming.next.segment]?.bytes === 0) this.#add(inquiry, new Uint8Array());
+    else if (isLost) this.#end(inquiry, "failed");
+    else if (nowMs - inquiry.askedMs >= limits.snapshotRetryMs) {
+      inquiry.askedMs = nowMs;
       sendHistoryMessage(network, from, { kind: "read", offerId: offer.id, ...incoming.next });
     }
   }
 
-  #add(round: Reading, data: Uint8Array): void {
-    const result = round.incoming.add(data);
-    round.heardMs = this.#nowMs();
-    round.askedMs = -Infinity;
-    if (result !== "more") this.#end(round, result);
+  #add(inquiry: Reading, data: Uint8Array): void {
+    const result = inquiry.incoming.add(data);
+    inquiry.heardMs = this.#nowMs();
+    inquiry.askedMs = -Infinity;
+    if (result !== "more") this.#end(inquiry, result);
   }
 
   #end({ from, incoming }: Reading, result: "done" | "failed"): void {
@@ -185,7 +187,7 @@ export class HistoryFetcher {
     else failures.set(from, (failures.get(from) ?? 0) + 1);
     // A member that had nothing may have copied more meanwhile.
     empty.clear();
-    this.#round = null;
+    this.#inquiry = null;
     this.#ask();
   }
 

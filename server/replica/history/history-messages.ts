@@ -22,7 +22,7 @@ const offerShape = v.object({
 });
 
 const messageShape = v.variant("kind", [
-  /** Asks for the generation that has the revision. */
+  /** Asks for the generation that has the revision. `round` is the id of the inquiry. */
   v.object({ kind: v.literal("want"), round: count, through: revision }),
   /** Answers `want`. The offer is null if the history does not reach back that far. */
   v.object({ kind: v.literal("offer"), round: count, offer: v.nullable(offerShape) }),

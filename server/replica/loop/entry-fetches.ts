@@ -30,7 +30,7 @@ interface EntryFetch {
 const aheadNeedsMax = 1_024;
 
 const isEarly = (need: Need): boolean =>
-  need.kind === "rounds" ? need.isEarly : need.kind === "key" || need.kind === "request";
+  need.kind === "stages" ? need.isEarly : need.kind === "key" || need.kind === "request";
 
 export class EntryFetches {
   readonly #options: EntryFetchesOptions;

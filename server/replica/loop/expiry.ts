@@ -4,7 +4,7 @@
  * The sweep may fall behind. Writes (`named-expiry.ts`), reads (`requests/overdue-reads.ts`) and leases (`overdue-leases.ts`)
  * do not wait for it.
  *
- * An entry deletes about 400 keys, or a lease with all of its keys. While more are due, `round-pace.ts` decides the number of
+ * An entry deletes about 400 keys, or a lease with all of its keys. While more are due, `wave-pace.ts` decides the number of
  * entries. A long backlog yields to requests, unless space is short.
  *
  * The command also deletes stored requests whose life has ended (`server/state/keys/once.ts`).
@@ -16,7 +16,7 @@ import { encodeCommand } from "../../state/commands/command-codec.ts";
 import { expiredPerEntry } from "../../state/rows/deadlines.ts";
 import { nextRequestEndMs } from "../../state/keys/stored-requests.ts";
 import type { ReplicaParts } from "./replica-options.ts";
-import { RoundPace } from "./round-pace.ts";
+import { WavePace } from "./wave-pace.ts";
 
 /**
  * While any key has a TTL, the log gets time stamps, because a node that starts continues from the newest one. A stamp costs a
@@ -52,9 +52,9 @@ const [yieldsAfterMs, yieldingShare] = [1_000, 1 / 5];
 export class Expiry {
   readonly #options: ExpiryOptions;
   #underWay = 0;
-  readonly #pace = new RoundPace();
+  readonly #pace = new WavePace();
   #backlogBeganMs = 0;
-  /** Every entry of the round that is applied has removed as many rows as it may. So more are due. */
+  /** Every entry of the wave that is applied has removed as many rows as it may. So more are due. */
   #isFull = false;
 
   constructor(options: ExpiryOptions) {

@@ -1,17 +1,17 @@
 /**
  * Proposes the steps that build, sweep and clear indexes of values (`server/state/indexes/steps.ts`), while this replica leads.
  *
- * A round (`round-pace.ts`) has equally many steps of each kind that is due. They follow the keys that clients create. Otherwise a
+ * A wave (`wave-pace.ts`) has equally many steps of each kind that is due. They follow the keys that clients create. Otherwise a
  * build might never end, and removed keys would pile up.
  *
- * A replica with a pending write does not rest, so the tick after a round is never skipped. A pause needs `isPausing`.
+ * A replica with a pending write does not rest, so the tick after a wave is never skipped. A pause needs `isPausing`.
  */
 
 import { machineNumbers } from "../../state/commands/command-header.ts";
 import { encodeIndexCommand, type IndexStep } from "../../state/commands/field-index.ts";
 import { dueSteps, stepKeys } from "../../state/indexes/steps.ts";
 import type { ReplicaParts } from "./replica-options.ts";
-import { RoundPace } from "./round-pace.ts";
+import { WavePace } from "./wave-pace.ts";
 
 export interface IndexStepsOptions extends Pick<
   ReplicaParts,
@@ -27,7 +27,7 @@ const [awaitedShare, clearShare] = [1 / 2, 1 / 5];
 export class IndexSteps {
   readonly #options: IndexStepsOptions;
   #inFlight = 0;
-  readonly #pace = new RoundPace();
+  readonly #pace = new WavePace();
   /** Steps are due, and wait for a later tick. */
   isPausing = false;
 

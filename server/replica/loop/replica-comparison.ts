@@ -121,7 +121,7 @@ interface Reply {
 type Message = Verdict | Question | Reply;
 
 /** One index at which the leader compares. */
-interface Round {
+interface Comparison {
   readonly index: Index;
   readonly startMs: number;
   readonly marks: Map<NodeId, Marks>;
@@ -139,15 +139,15 @@ const patience = 2;
  */
 const repeatAfter = 5;
 /** Members that apply slowly answer late. */
-const roundsMax = 8;
+const comparisonsMax = 8;
 
 export class ReplicaComparison {
   readonly #options: ReplicaComparisonOptions;
-  #rounds: Round[] = [];
+  #comparisons: Comparison[] = [];
   #startedMs = -Infinity;
   #comparedIndex = index(0);
   /** The comparison at the index of the newest snapshot. */
-  #snapshot: Round | null = null;
+  #snapshot: Comparison | null = null;
   #snapshotIndex: Index | null = null;
   /** A question whose index this node has not applied yet. */
   #question: { readonly from: NodeId; readonly index: Index } | null = null;
@@ -178,7 +178,8 @@ export class ReplicaComparison {
   /** On the leader: another voter differs, and no majority has decided yet. The leader must not send its state. */
   get isContradicted(): boolean {
     return (
-      this.isDoubted || this.#rounds.some((round) => !round.isTold && !this.#isUnanimous(round))
+      this.isDoubted ||
+      this.#comparisons.some((comparison) => !comparison.isTold && !this.#isUnanimous(comparison))
     );
   }
 
@@ -186,11 +187,12 @@ export class ReplicaComparison {
   isCompared(snapshot: Index): boolean {
     const { clock, limits, self } = this.#options;
     if (limits.compareMs === Infinity) return true;
-    const round = this.#snapshot;
-    if (round === null || this.#snapshotIndex !== snapshot || this.isContradicted) return false;
-    const majority = this.#majorityIn(round);
-    if (majority !== undefined) return equalTo(round, majority).includes(self);
-    return clock.monotonicMs() - round.startMs >= patience * limits.compareMs;
+    const comparison = this.#snapshot;
+    if (comparison === null || this.#snapshotIndex !== snapshot || this.isContradicted)
+      return false;
+    const majority = this.#majorityIn(comparison);
+    if (majority !== undefined) return equalTo(comparison, majority).includes(self);
+    return clock.monotonicMs() - comparison.startMs >= patience * limits.compareMs;
   }
 
   /** `snapshot` is the index of the snapshot that this node makes or sends. */
@@ -199,7 +201,7 @@ export class ReplicaComparison {
     const { raft, clock, limits } = this.#options;
     const { compareMs } = limits;
     if (raft.role.kind !== "leader") {
-      this.#rounds = [];
+      this.#comparisons = [];
       this.#snapshot = null;
       return;
     }
@@ -207,12 +209,13 @@ export class ReplicaComparison {
     if (snapshot === null) this.#snapshot = null;
     else if (compareMs !== Infinity && (!this.#snapshot || this.#snapshotIndex !== snapshot)) {
       // On a full disk, a snapshot may be older than all marks. The applied state was built from it.
-      const round = this.#start(snapshot, nowMs) ?? this.#start(raft.log.appliedIndex, nowMs);
+      const comparison = this.#start(snapshot, nowMs) ?? this.#start(raft.log.appliedIndex, nowMs);
       this.#snapshotIndex = snapshot;
-      this.#snapshot = must(round, "the newest applied entry has marks");
+      this.#snapshot = must(comparison, "the newest applied entry has marks");
     }
-    for (const round of this.#rounds) {
-      if (!round.isTold && nowMs - round.startMs >= patience * compareMs) this.#doubt(round);
+    for (const comparison of this.#comparisons) {
+      if (!comparison.isTold && nowMs - comparison.startMs >= patience * compareMs)
+        this.#doubt(comparison);
     }
     const { appliedIndex } = raft.log;
     const isNew = appliedIndex > this.#comparedIndex || this.#differing.length > 0;
@@ -228,26 +231,32 @@ export class ReplicaComparison {
 
   /** On the leader: handles the marks of a member. */
   heard(from: NodeId, reply: Reply): void {
-    const round = this.#rounds.find((each) => each.index === reply.index);
-    if (!round) return;
-    round.marks.set(from, reply.marks);
-    round.isAwaited ||= reply.isDoubted;
-    this.#judge(round);
+    const comparison = this.#comparisons.find((each) => each.index === reply.index);
+    if (!comparison) return;
+    comparison.marks.set(from, reply.marks);
+    comparison.isAwaited ||= reply.isDoubted;
+    this.#judge(comparison);
   }
 
   /** Returns null if this node has applied the index too long ago. */
-  #start(at: Index, nowMs: number): Round | null {
+  #start(at: Index, nowMs: number): Comparison | null {
     const { self, marks } = this.#options;
     const own = marks.at(at);
     if (own === null) return null;
     this.#startedMs = nowMs;
     this.#comparedIndex = at;
     const answers = new Map([[self, own]]);
-    const round = { index: at, startMs: nowMs, marks: answers, isTold: false, isAwaited: false };
-    this.#rounds = [...this.#rounds.filter((other) => other.index !== at), round];
-    if (this.#rounds.length > roundsMax) this.#rounds.shift();
+    const comparison = {
+      index: at,
+      startMs: nowMs,
+      marks: answers,
+      isTold: false,
+      isAwaited: false,
+    };
+    this.#comparisons = [...this.#comparisons.filter((other) => other.index !== at), comparison];
+    if (this.#comparisons.length > comparisonsMax) this.#comparisons.shift();
     this.#tellAll({ kind: "compare", index: at });
-    return round;
+    return comparison;
   }
 
   /** Answers as soon as the index is applied. What was applied too long ago cannot be compared. */
@@ -265,56 +274,66 @@ export class ReplicaComparison {
   }
 
   /** The marks that most voters have, if enough of them have answered. */
-  #majorityIn(round: Round): Marks | undefined {
+  #majorityIn(comparison: Comparison): Marks | undefined {
     const voting = voters(this.#options.raft.configuration);
-    return [...round.marks.values()].find(
+    return [...comparison.marks.values()].find(
       (marks) =>
-        2 * equalTo(round, marks).filter((id) => voting.includes(id)).length > voting.length,
+        2 * equalTo(comparison, marks).filter((id) => voting.includes(id)).length > voting.length,
     );
   }
 
   /** Called with each answer: one is enough to find that a member differs. */
-  #judge(round: Round): void {
+  #judge(comparison: Comparison): void {
     const { configuration } = this.#options.raft;
-    const majority = this.#majorityIn(round);
+    const majority = this.#majorityIn(comparison);
     if (majority === undefined) return;
-    const equal = equalTo(round, majority);
+    const equal = equalTo(comparison, majority);
     const differing = configuration.members
       .map(({ id }) => id)
       .filter((id) => {
-        if (round.marks.has(id)) return !equal.includes(id);
+        if (comparison.marks.has(id)) return !equal.includes(id);
         // A member that has not answered keeps the verdict that it has.
         return !this.#isUndecided && this.#differing.includes(id);
       });
-    this.#conclude(round, { kind: "verdict", index: round.index, marks: majority, differing });
+    this.#conclude(comparison, {
+      kind: "verdict",
+      index: comparison.index,
+      marks: majority,
+      differing,
+    });
   }
 
   /**
    * Called if too few members have answered for a majority. If the answers differ, all voters that gave one are
    * doubted.
    */
-  #doubt(round: Round): void {
-    if (this.#isUnanimous(round)) return;
-    const differing = this.#votersIn(round);
-    this.#conclude(round, { kind: "verdict", index: round.index, marks: null, differing });
+  #doubt(comparison: Comparison): void {
+    if (this.#isUnanimous(comparison)) return;
+    const differing = this.#votersIn(comparison);
+    this.#conclude(comparison, {
+      kind: "verdict",
+      index: comparison.index,
+      marks: null,
+      differing,
+    });
   }
 
   /** Whether all voters that have answered have equal marks. */
-  #isUnanimous(round: Round): boolean {
-    const answered = this.#votersIn(round);
-    const marks = answered[0] === undefined ? undefined : round.marks.get(answered[0]);
-    return marks === undefined || answered.every((id) => equalTo(round, marks).includes(id));
+  #isUnanimous(comparison: Comparison): boolean {
+    const answered = this.#votersIn(comparison);
+    const marks = answered[0] === undefined ? undefined : comparison.marks.get(answered[0]);
+    return marks === undefined || answered.every((id) => equalTo(comparison, marks).includes(id));
   }
 
-  #votersIn({ marks }: Round): NodeId[] {
+  #votersIn({ marks }: Comparison): NodeId[] {
     return voters(this.#options.raft.configuration).filter((id) => marks.has(id));
   }
 
-  #conclude(round: Round, verdict: Verdict): void {
+  #conclude(comparison: Comparison, verdict: Verdict): void {
     const isKnown = isSame(this.#differing, verdict.differing);
-    const isNews = !isKnown || verdict.differing.length > 0 || round.isAwaited;
-    if (!isNews || (isKnown && round.isTold)) return;
-    round.isTold = true;
+    const isNews = !isKnown || verdict.differing.length > 0 || comparison.isAwaited;
+    if (!isNews || (isKnown && comparison.isTold)) return;
+    comparison.isTold = true;
     this.#tellAll(verdict);
     this.accept(verdict);
   }
@@ -356,7 +375,7 @@ function sentence(at: Index, differing: readonly NodeId[], isDecided: boolean): 
 }
 
 /** Members that answered with these marks. */
-const equalTo = ({ marks }: Round, wanted: Marks): NodeId[] =>
+const equalTo = ({ marks }: Comparison, wanted: Marks): NodeId[] =>
   [...marks].filter(([, other]) => areEqualMarks(wanted, other)).map(([id]) => id);
 
 const isSame = (a: readonly NodeId[], b: readonly NodeId[]): boolean =>

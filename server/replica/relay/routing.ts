@@ -5,7 +5,7 @@
  * |---|---|---|
  * | `answered` | a replica has answered | the client gets this answer |
  * | `unavailable` | a replica cannot serve now, and has not executed the request | the next node. The last such answer counts |
- * | `rejected` | the node has no serving replica, or is not reachable | the next node, and further rounds for `leaderlessHoldMs` |
+ * | `rejected` | the node has no serving replica, or is not reachable | the next node, and further passes for `leaderlessHoldMs` |
  * | `broken` | the request may have been executed | a write is `unknown`. A read continues as after `rejected` |
  *
  * So a write is executed at most once, and a request waits while its shard forms or moves.
@@ -57,13 +57,13 @@ interface Experience {
   leader: NodeId | null;
   /** Nodes whose last attempt has failed, or that knew no leader then. The oldest such attempt is first. */
   readonly failed: Set<NodeId>;
-  /** The number of requests that wait for their next round. */
+  /** The number of requests that wait for their next pass. */
   held: number;
 }
 
-/** Time between two rounds. */
-const roundPauseMs = 25;
-/** Maximum requests for one shard that wait for their next round. Each may hold a value in memory. */
+/** Time between two passes. */
+const passPauseMs = 25;
+/** Maximum requests for one shard that wait for their next pass. Each may hold a value in memory. */
 export const heldRequestsMax = 1_024;
 
 export class ShardRouting {
@@ -80,12 +80,12 @@ export class ShardRouting {
     const endMs = clock.monotonicMs() + limits.leaderlessHoldMs;
     const isLate = (): boolean => clock.monotonicMs() >= endMs;
     for (let shard = request.shard(); shard !== null; shard = request.shard()) {
-      const result = await this.#round(shard, request, isLate);
+      const result = await this.#pass(shard, request, isLate);
       if (result !== null) return result;
       const known = this.#experienceOf(shard);
       if (isLate() || request.signal.aborted || known.held >= heldRequestsMax) break;
       known.held++;
-      await delay(clock, roundPauseMs);
+      await delay(clock, passPauseMs);
       known.held--;
     }
     return { kind: "unserved" };
@@ -97,7 +97,7 @@ export class ShardRouting {
   }
 
   /** Asks each node at most once. Returns null if no replica has answered. */
-  async #round<Answer>(
+  async #pass<Answer>(
     shard: Shard,
     request: RoutedRequest<Answer>,
     isLate: () => boolean,

@@ -5,7 +5,7 @@
 
 import type { KeyRange } from "../commands/key-range.ts";
 import { rangeBehind } from "./listing.ts";
-import type { RangeNeed, Rounds, RoundsNeed } from "./prefetch.ts";
+import type { RangeNeed, Stages, StagesNeed } from "./prefetch.ts";
 import { ScanEffort, type RowReader } from "../rows/rows.ts";
 import { idOfEntry, keyOfEntry } from "../indexes/index-rows.ts";
 import { searchEffort } from "../indexes/index-view.ts";
@@ -15,11 +15,11 @@ import { mayHaveDeadEntries, removedQueueKey } from "../indexes/removed-keys.ts"
 const [firstBatchEntries, batchEntriesMax] = [32, 256];
 
 /** `scan` is the need that the query would have if entries were ordinary rows. */
-export const needOfIndexScan = (scan: RangeNeed, goneMax = Infinity): RoundsNeed => ({
-  kind: "rounds",
+export const needOfIndexScan = (scan: RangeNeed, goneMax = Infinity): StagesNeed => ({
+  kind: "stages",
   rowCount: null,
   isEarly: false,
-  *rounds(rows) {
+  *stages(rows) {
     if (scan.use === "count") {
       yield [scan, { kind: "key", key: removedQueueKey, use: "read" }];
       if (!mayHaveDeadEntries(rows, idOfEntry(scan.range.start))) return;
@@ -28,7 +28,7 @@ export const needOfIndexScan = (scan: RangeNeed, goneMax = Infinity): RoundsNeed
   },
 });
 
-function* batches(rows: RowReader, scan: RangeNeed, effort: ScanEffort): Rounds {
+function* batches(rows: RowReader, scan: RangeNeed, effort: ScanEffort): Stages {
   const { reverse = false } = scan;
   const use = scan.use === "read" ? "read" : "keys";
   let { range, limit: rowsLeft, bytesMax: bytesLeft = Infinity } = scan;

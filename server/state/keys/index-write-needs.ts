@@ -1,7 +1,7 @@
 /**
  * The rows of indexes that writes and steps will read and change (`prefetch.ts`).
  *
- * | command | rounds |
+ * | command | stages |
  * |---|---|
  * | put | the key and its back rows; the old and the new entries |
  * | removal | the ends of the queue; the place of its next part |
@@ -9,7 +9,7 @@
  * | sweep | the ends of the queue; its first parts; their keys and back rows; their entries |
  * | clear | the progress; the next rows; the neighbours of the last row |
  *
- * The rounds of a put may run before an earlier write of its key is applied. They then name an outdated entry. The right entry
+ * The stages of a put may run before an earlier write of its key is applied. They then name an outdated entry. The right entry
  * is cached anyway, because the earlier write has needed it.
  */
 
@@ -17,7 +17,7 @@ import { Buffer } from "node:buffer";
 import type { FieldIndexCommand } from "../commands/field-index.ts";
 import { afterKey, prefixRange, type KeyRange } from "../commands/key-range.ts";
 import { noBytes } from "../commands/row.ts";
-import type { KeyNeed, Need, PlannedRow, RangeNeed, Rounds, RoundsNeed } from "./prefetch.ts";
+import type { KeyNeed, Need, PlannedRow, RangeNeed, Stages, StagesNeed } from "./prefetch.ts";
 import { firstKeysIn, type RowReader } from "../rows/rows.ts";
 import { objectIn } from "../indexes/field-encoding.ts";
 import { fieldsOf, skippedFields, storedFields } from "../indexes/index-entries.ts";
@@ -59,7 +59,7 @@ export function withIndexNeeds(needs: readonly Need[], indexes: readonly FieldIn
     if (need.kind !== "key" || typeof need.use === "string") return need;
     const { key, use } = need;
     if (!indexes.some((each) => covers(each, key))) return need;
-    return { kind: "rounds", rowCount: 3, isEarly: true, rounds: (rows) => put(rows, key, use) };
+    return { kind: "stages", rowCount: 3, isEarly: true, stages: (rows) => put(rows, key, use) };
   });
   if (needs.some((need) => mayRemove(need, indexes))) all.push(removalNeed);
   return all;
@@ -70,11 +70,11 @@ function mayRemove(need: Need, indexes: readonly FieldIndex[]): boolean {
   return need.kind !== "key" || indexes.some((each) => covers(each, need.key));
 }
 
-const removalNeed: RoundsNeed = {
-  kind: "rounds",
+const removalNeed: StagesNeed = {
+  kind: "stages",
   rowCount: 1,
   isEarly: true,
-  *rounds(rows) {
+  *stages(rows) {
     yield [keyNeed(removedQueueKey, anyRow)];
     yield [keyNeed(partKey(queueEndsIn(rows)[1]), anyRow)];
   },
@@ -123,7 +123,7 @@ function entryNeeds(rows: RowReader, changes: readonly EntryChange[]): KeyNeed[]
 const indexesOf = (rows: RowReader, key: string): FieldIndex[] =>
   indexListIn(rows).indexes.filter((each) => covers(each, key));
 
-function* put(rows: RowReader, key: string, planned: PlannedRow): Rounds {
+function* put(rows: RowReader, key: string, planned: PlannedRow): Stages {
   let { value = noBytes } = planned;
   if (planned.isAppended === true) {
     yield [keyNeed(key, "read")];
@@ -143,7 +143,7 @@ function changesOfPut(
   return indexes.map((each) => ({ id: each.id, key, fields: fieldsOf(each, object) }));
 }
 
-function* build(rows: RowReader, keysMax: number): Rounds {
+function* build(rows: RowReader, keysMax: number): Stages {
   const unfinished = indexListIn(rows).indexes.filter(({ isReady }) => !isReady);
   yield [keyNeed(indexListKey, anyRow), ...unfinished.map(({ id }) => progressNeed(id))];
   const built = nextToBuild(rows);
@@ -162,7 +162,7 @@ function* build(rows: RowReader, keysMax: number): Rounds {
   yield [...entryNeeds(rows, changes), changedRange(prefixRange(entriesPrefix(built.id)), 1)];
 }
 
-function* sweep(rows: RowReader, keysMax: number): Rounds {
+function* sweep(rows: RowReader, keysMax: number): Stages {
   yield [keyNeed(removedQueueKey, anyRow)];
   const [first, end] = queueEndsIn(rows);
   yield [changedRange({ start: partKey(first), end: partKey(end) }, stepKeys)];
@@ -174,7 +174,7 @@ function* sweep(rows: RowReader, keysMax: number): Rounds {
   yield entryNeeds(rows, changes);
 }
 
-function* clear(rows: RowReader): Rounds {
+function* clear(rows: RowReader): Stages {
   const id = indexListIn(rows).dropped[0]?.id;
   if (id === undefined) return;
   yield [keyNeed(indexListKey, anyRow), progressNeed(id), keyNeed(progressKey(id), "delete")];
@@ -185,21 +185,21 @@ function* clear(rows: RowReader): Rounds {
 }
 
 /** The puts that follow may have been fetched without the index, so this names the place of its first rows. */
-function* create(rows: RowReader): Rounds {
+function* create(rows: RowReader): Stages {
   const id = indexListIn(rows).lastId + 1;
   yield [keyNeed(indexListKey, anyRow), progressNeed(id), keyNeed(prefixOfIndex(id), anyRow)];
 }
 
-function* drop(rows: RowReader): Rounds {
+function* drop(rows: RowReader): Stages {
   yield [
     keyNeed(indexListKey, anyRow),
     ...indexListIn(rows).indexes.map(({ id }) => progressNeed(id)),
   ];
 }
 
-export const needOfIndexCommand = ({ op }: FieldIndexCommand): RoundsNeed => ({
-  kind: "rounds",
+export const needOfIndexCommand = ({ op }: FieldIndexCommand): StagesNeed => ({
+  kind: "stages",
   rowCount: stepKeys,
   isEarly: false,
-  rounds: { build, sweep, clear, create, drop }[op],
+  stages: { build, sweep, clear, create, drop }[op],
 });

@@ -10,7 +10,7 @@ import {
 } from "../commands/job-rows.ts";
 import type { AppendStepOperation } from "../commands/transaction.ts";
 import { prefixRange } from "../commands/key-range.ts";
-import type { KeyNeed, PlainNeed, PlannedRow, Rounds, RoundsNeed } from "./prefetch.ts";
+import type { KeyNeed, PlainNeed, PlannedRow, Stages, StagesNeed } from "./prefetch.ts";
 import { firstKeysIn, type RowReader } from "../rows/rows.ts";
 import { groupKeyOf, laneOfState, rangeOfGroup } from "../jobs/job-groups.ts";
 import { indexKeyOf } from "../jobs/job-index.ts";
@@ -77,8 +77,8 @@ export function needOfRelatedJobs(
   queue: string,
   tokens: readonly string[],
   { count, logMs } = { count: 0, logMs: 0 },
-): RoundsNeed {
-  function* rounds(rows: RowReader): Rounds {
+): StagesNeed {
+  function* stages(rows: RowReader): Stages {
     const groups = prefixRange(groupKeyOf(queue, ""));
     const { due } = rangesOfLane(queue, "", { logMs, wallMs: 0 });
     const first: PlainNeed[] = [
@@ -102,5 +102,5 @@ export function needOfRelatedJobs(
     const share = 1 + Math.ceil((count - taken.length) / lanes.size);
     yield [...lanes].flatMap((lane) => needsOfLane(queue, lane, share));
   }
-  return { kind: "rounds", rowCount: 0, isEarly: count === 0, rounds };
+  return { kind: "stages", rowCount: 0, isEarly: count === 0, stages };
 }

@@ -50,21 +50,21 @@ export interface RangeNeed {
   readonly related?: (key: string) => readonly KeyNeed[];
 }
 
-/** Yields the needs of each round. It is resumed when they are fetched, and may read their rows then. */
-export type Rounds = Generator<readonly PlainNeed[], void, void>;
+/** Yields the needs of each stage. It is resumed when they are fetched, and may read their rows then. */
+export type Stages = Generator<readonly PlainNeed[], void, void>;
 
-/** Needs that depend on the content of other rows. While the rows are cached, `rounds` is called only for a sample. */
-export interface RoundsNeed {
-  readonly kind: "rounds";
-  /** About the rows of all rounds. Null if the rounds may read too many rows to rely on a sample. */
+/** Needs that depend on the content of other rows. While the rows are cached, `stages` is called only for a sample. */
+export interface StagesNeed {
+  readonly kind: "stages";
+  /** About the rows of all stages. Null if the stages may read too many rows to rely on a sample. */
   readonly rowCount: number | null;
-  /** The rounds may run before earlier log entries are applied. */
+  /** The stages may run before earlier log entries are applied. */
   readonly isEarly: boolean;
-  /** `rows` may change between two rounds, so no scan may stay open. A sample needs to follow only `keysMax` keys. */
-  readonly rounds: (rows: RowReader, keysMax: number) => Rounds;
+  /** `rows` may change between two stages, so no scan may stay open. A sample needs to follow only `keysMax` keys. */
+  readonly stages: (rows: RowReader, keysMax: number) => Stages;
 }
 
-export type Need = PlainNeed | RoundsNeed;
+export type Need = PlainNeed | StagesNeed;
 
 export type PlainNeed =
   | KeyNeed

@@ -97,8 +97,8 @@ export class DrawnStore {
     this.#runOnAll(written(put("mail/plain", "no part of the queue")));
   }
 
-  write(rounds: number): void {
-    for (let round = 0; round < rounds; round++) {
+  write(cycles: number): void {
+    for (let cycle = 0; cycle < cycles; cycle++) {
       this.#writeLease();
       this.#writeLock();
       this.#writeJob();

@@ -24,7 +24,7 @@ const trials = [
   { seed: 3, depth: 3, counts: [5] },
   { seed: 4, depth: 2, counts: [1] },
 ];
-const rounds = 70;
+const cycles = 70;
 const oldQueues = ["mail", "{x}", "{y}", "a/b/c"];
 const newQueues = ["{$&mail}", "{y}", "{x}", "a/b/c"];
 const renameQueue = ["mail={$&mail}", "{x}={y}", "{y}={x}"];
@@ -36,7 +36,7 @@ function drawnStore(
   queues: readonly string[],
 ): DrawnStore {
   const drawn = new DrawnStore(seed, depth, queues);
-  drawn.write(rounds);
+  drawn.write(cycles);
   return drawn;
 }
 
@@ -59,7 +59,7 @@ for (const trial of trials) {
           drawn,
         ).all();
       for (const [at, shards] of trial.counts.entries()) {
-        if (at > 0) drawn.write(rounds);
+        if (at > 0) drawn.write(cycles);
         const parents = backUp(at === 0 ? drawnStore(trial, oldQueues) : drawn);
         const flags = { shards, shardDepth: trial.depth, ...(at === 0 && { renameQueue }) };
         const { paths, report } = await splitFiles(scope, parents, flags);

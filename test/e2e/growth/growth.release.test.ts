@@ -90,7 +90,7 @@ scopedTest("a service and its copies keep everything in two splits", async (scop
   const [stock, payments] = [new Stock(scene), new Payments()];
   let tenant = await scene.enter(first);
   await stock.declare(tenant);
-  await stock.addRound(tenant);
+  await stock.addCycle(tenant);
   await payments.callService(tenant);
   await catchUp(tenant);
 
@@ -99,7 +99,7 @@ scopedTest("a service and its copies keep everything in two splits", async (scop
     tenant = await move(scene, payments, [old, home]);
     await stock.resume(tenant);
     await payments.retryCalls(tenant);
-    await stock.addRound(tenant);
+    await stock.addCycle(tenant);
     await payments.callService(tenant);
     await scene.leave(old);
     await stock.assertIn(tenant.kv);

@@ -24,25 +24,25 @@ export class Payments {
   readonly #results = new Map<Payment, number>();
 
   /** One payment from each account. */
-  #nextRound(): Payment[] {
-    const round = ids.map((from, at) => ({
+  #nextCycle(): Payment[] {
+    const cycle = ids.map((from, at) => ({
       from,
       to: `${(at + 7) % ids.length}`,
       cents: this.#all.length + at + 1,
     }));
-    this.#all.push(...round);
-    return round;
+    this.#all.push(...cycle);
+    return cycle;
   }
 
   async callService(access: Access): Promise<void> {
-    await inParallel(this.#nextRound(), async (payment) =>
+    await inParallel(this.#nextCycle(), async (payment) =>
       this.#results.set(payment, await callPay(access, payment)),
     );
   }
 
   /** A script runs no alarms and no messages, so they stay in flight while no service runs. */
   async runInScript({ kv, mail }: Access): Promise<void> {
-    await inParallel(this.#nextRound(), ({ from, to, cents }) =>
+    await inParallel(this.#nextCycle(), ({ from, to, cents }) =>
       kv.object(accountWith(mail), from).pay(to, cents),
     );
   }

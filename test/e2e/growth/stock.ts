@@ -12,10 +12,10 @@ const periodMs = 100;
 export const inParallel = <T>(items: Iterable<T>, run: (item: T) => Promise<unknown>) =>
   Promise.all(Array.from(items, run));
 
-const playersOf = (kv: Client) => kv.typed(json<{ round: number }>(), "player/");
+const playersOf = (kv: Client) => kv.typed(json<{ cycle: number }>(), "player/");
 
-const countVisit = (kv: Client, name: string, round: number) =>
-  kv.incr(`visits/${name}`, 1, { idempotencyKey: `visit-${name}-${round}` });
+const countVisit = (kv: Client, name: string, cycle: number) =>
+  kv.incr(`visits/${name}`, 1, { idempotencyKey: `visit-${name}-${cycle}` });
 
 /** Finishes the due jobs of a queue, and resolves to their values. */
 export async function finishJobs(kv: Client, queue: string): Promise<string[]> {
@@ -31,7 +31,7 @@ export async function finishJobs(kv: Client, queue: string): Promise<string[]> {
 export class Stock {
   readonly #scene: GrowthScene;
   readonly #lockTokens = new Map<string, number>();
-  #rounds = 0;
+  #cycles = 0;
   #nextReportAt = 0;
 
   constructor(scene: GrowthScene) {
@@ -40,7 +40,7 @@ export class Stock {
 
   /** Only the first home gets the index and the schedule. */
   async declare({ kv, reports }: Tenant): Promise<void> {
-    await this.#scene.run("index create player/ round");
+    await this.#scene.run("index create player/ cycle");
     const { nextAt } = await kv
       .jobs(reports)
       .schedule("often", { every: periodMs }, "sales", { catchUp: true });
@@ -48,12 +48,12 @@ export class Stock {
   }
 
   /** Writes once more to each name, takes its lock, and works on the next occurrence of the schedule. */
-  async addRound(tenant: Tenant): Promise<void> {
+  async addCycle(tenant: Tenant): Promise<void> {
     const { kv, reports } = tenant;
-    const round = ++this.#rounds;
+    const cycle = ++this.#cycles;
     await inParallel(names, async (name) => {
-      await countVisit(kv, name, round);
-      await playersOf(kv).put(`${name}-${round}`, { round });
+      await countVisit(kv, name, cycle);
+      await playersOf(kv).put(`${name}-${cycle}`, { cycle });
       kv.series.count(`sales/${name}`);
       const { token } = (await this.#askLock(tenant, "POST", name)).json();
       assert.ok(Number(token) > (this.#lockTokens.get(name) ?? 0), `the token of ${name} grows`);
@@ -70,8 +70,8 @@ export class Stock {
   async resume(tenant: Tenant): Promise<void> {
     await this.assertIn(tenant.kv);
     await inParallel(this.#lockTokens, async ([name, oldToken]) => {
-      for (let round = 1; round <= this.#rounds; round++)
-        assert.is((await countVisit(tenant.kv, name, round)).value, round);
+      for (let cycle = 1; cycle <= this.#cycles; cycle++)
+        assert.is((await countVisit(tenant.kv, name, cycle)).value, cycle);
       assert.is((await this.#askLock(tenant, "POST", name)).status, 409);
       const shown = await this.#askLock(tenant, "GET", name);
       const { token } = shown.json()["holder"] as { token: number };
@@ -83,15 +83,15 @@ export class Stock {
 
   async assertIn(kv: Client): Promise<void> {
     await inParallel(names, async (name) => {
-      assert.is((await kv.get(`visits/${name}`))?.text(), `${this.#rounds}`);
+      assert.is((await kv.get(`visits/${name}`))?.text(), `${this.#cycles}`);
       const { series } = await kv.series.get([`sales/${name}`], { from: "-1h" });
       const sales = series[`sales/${name}`]?.reduce((all, { sum }) => all + sum, 0);
-      assert.is(sales, this.#rounds, `the sales of ${name}`);
+      assert.is(sales, this.#cycles, `the sales of ${name}`);
     });
-    const byRound = playersOf(kv).index(["round"]);
-    for (let round = 1; round <= this.#rounds; round++) {
-      const found = await Array.fromAsync(byRound.keys({ equals: [round] }));
-      assert.equal(found.toSorted(), names.map((name) => `${name}-${round}`).toSorted());
+    const byCycle = playersOf(kv).index(["cycle"]);
+    for (let cycle = 1; cycle <= this.#cycles; cycle++) {
+      const found = await Array.fromAsync(byCycle.keys({ equals: [cycle] }));
+      assert.equal(found.toSorted(), names.map((name) => `${name}-${cycle}`).toSorted());
     }
   }
 

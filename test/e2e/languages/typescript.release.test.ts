@@ -55,7 +55,7 @@ const body: components["schemas"]["Transaction"] = {
   ],
   else: [{ op: "get", key: "order" }],
 };
-for (let round = 0; round < 2; round++) {
+for (let cycle = 0; cycle < 2; cycle++) {
   const { data } = await kv.POST("/v1/txn", { body });
   report("transaction", data?.succeeded, data?.results);
 }

@@ -74,7 +74,7 @@ const stories: Record<string, (world: GuardWorld, lab: Lab) => Promise<void>> = 
     const objectCount = pick(lab, [1, 4, 100]);
     const results = new Map<string, number[]>();
     await lab.times(10, async () => {
-      for (let round = 0; round < 3; round++) {
+      for (let cycle = 0; cycle < 3; cycle++) {
         const id = `${Math.floor(lab.random() * objectCount)}`;
         const count = await lab.get(task, id).run(pick(lab, [1, 1, 20, 300, 800, 3_000]));
         results.set(id, [...(results.get(id) ?? []), count]);

@@ -112,7 +112,7 @@ scenario("only a lost shard starts empty, above its old revisions", async (scope
   assert.match(await restoreAt(server, "other", empty), /^no_keyspace/);
   assert.match(await restoreAt(server, "shop", { ...empty, fromNode: nodeId(1) }), /^bad_request/);
   // The second time, the lost shard was ahead of the clock.
-  for (let round = 0; round < 2; round++) {
+  for (let cycle = 0; cycle < 2; cycle++) {
     const { revision: before } = await shop.put(lostKey, "old");
     assert.match(await lose(), /^keyspace shop, shard 2: .* restore shop --empty --force$/);
     assert.match(await restoreAt(server, "shop", { empty: true }), /add --force to start it empty/);

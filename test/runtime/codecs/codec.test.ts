@@ -211,8 +211,8 @@ test("whatever bytes come, decoding does not throw", () => {
     encodeCommand({ op: "delete", key: "k" }),
     encodeCommand(once(put("key", utf8("value"), null))),
   ];
-  for (let round = 0; round < 20_000; round++) {
-    const data = (sound[round % sound.length] ?? none).slice();
+  for (let cycle = 0; cycle < 20_000; cycle++) {
+    const data = (sound[cycle % sound.length] ?? none).slice();
     for (let changes = 1 + draw(4); changes > 0; changes--) data[draw(data.byteLength)] = draw(256);
     const decoded = decodeCommand(data);
     if (decoded.op === "refused" || decoded.op === "newer") continue;
@@ -411,7 +411,7 @@ test("a transaction that is cut short, too long or too large is refused", () => 
 test("a transaction with random bytes in it is another one or refused, and never without a key", () => {
   const whole = encodeCommand(transaction);
   const random = new Random(7);
-  for (let round = 0; round < 20_000; round++) {
+  for (let cycle = 0; cycle < 20_000; cycle++) {
     const data = whole.slice();
     for (let changes = 1 + random.below(4); changes > 0; changes--) {
       data[random.below(data.byteLength)] = random.below(256);

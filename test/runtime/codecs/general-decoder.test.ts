@@ -78,9 +78,9 @@ test("the library reads every append, and writes the same bytes", () => {
   const random = new Random(1);
   const number = () => Math.floor(random.float() * 2 ** random.below(49));
   const kinds = ["command", "noop", "configuration"] as const;
-  for (let round = 0; round < 300; round++) {
+  for (let cycle = 0; cycle < 300; cycle++) {
     const entries = Array.from({ length: random.pick([0, 1, 15, 16]) }, (): LogEntry => {
-      const data = new Uint8Array(random.below(2 ** random.below(18))).fill(round);
+      const data = new Uint8Array(random.below(2 ** random.below(18))).fill(cycle);
       const place = { index: index(number()), term: term(number()) };
       return { ...place, kind: random.pick(kinds), timeMs: number(), data };
     });

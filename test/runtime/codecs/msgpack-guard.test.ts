@@ -87,9 +87,9 @@ test("bytes after the value", () => {
 test("whatever passes, the decoder reads without an error", () => {
   const random = new Random(57);
   let passed = 0;
-  for (let round = 0; round < 50_000; round++) {
+  for (let cycle = 0; cycle < 50_000; cycle++) {
     const bytes = Uint8Array.from({ length: 1 + random.below(12) }, () => random.below(256));
-    if (round % 2 === 0) bytes[0] = 0x90 + random.below(6);
+    if (cycle % 2 === 0) bytes[0] = 0x90 + random.below(6);
     if (refuseUnsafe(bytes, limits) !== null) continue;
     passed++;
     decode(bytes);

@@ -380,10 +380,10 @@ test("JSON that is no identity is rejected although its MAC is right", () => {
 });
 
 test("whatever a stranger sends, a verdict or patience is the answer", () => {
-  for (let round = 0; round < 2_000; round++) {
+  for (let cycle = 0; cycle < 2_000; cycle++) {
     const bytes = Uint8Array.from({ length: 1 + random.below(300) }, () => random.below(256));
     const a = acceptor();
-    if (round % 2 === 0) a.receive(dialer().hello);
+    if (cycle % 2 === 0) a.receive(dialer().hello);
     assert.ok(a.receive(bytes).state !== "accepted");
   }
 });

@@ -243,7 +243,7 @@ test("HTTP/2: a slow reader is cut off only when it stops to read", async () => 
 
 test("HTTP/2: requests that arrive with the end of their connection hold nothing", async () => {
   const { open, settled, bugs } = await start("HTTP/2");
-  for (let round = 0; round < 10; round++) {
+  for (let cycle = 0; cycle < 10; cycle++) {
     for (const method of ["PUT", "HEAD"]) {
       for (const expect of ["100-continue", "more"])
         (open({ ...put, method, headers: { expect }, length: 1 }) as Http2Request).abandon();

@@ -74,16 +74,16 @@ test("what changes while a view is read does not change the view", () => {
     const digest = scene.store.digest();
     const view = roomy(scene.store.prepareSnapshot());
     const batches: RowBatch[] = [];
-    for (let round = 0; ; round++) {
+    for (let cycle = 0; ; cycle++) {
       const batch = view.read(500);
       if (!batch) break;
       batches.push(batch);
       // Behind, at and before the place that was reached; new, replaced, deleted, and made again.
-      for (const i of [round, 300 - round, 150, 2 * round, 299]) {
-        scene.put(`k${String(i).padStart(4, "0")}`, `new ${round}`);
+      for (const i of [cycle, 300 - cycle, 150, 2 * cycle, 299]) {
+        scene.put(`k${String(i).padStart(4, "0")}`, `new ${cycle}`);
         scene.put(`k${String(i).padStart(4, "0")}+`, "extra");
         scene.delete(`k${String((i * 7) % 300).padStart(4, "0")}`);
-        if (round % 2 === 0) scene.put(`k${String((i * 7) % 300).padStart(4, "0")}`, "again");
+        if (cycle % 2 === 0) scene.put(`k${String((i * 7) % 300).padStart(4, "0")}`, "again");
       }
       scene.delete("k0299+");
     }

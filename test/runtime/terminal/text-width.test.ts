@@ -66,7 +66,7 @@ test("the vowel AM of Thai has a column of its own", () => {
 test("mixed text has the width that string-width gives it, and fits into its row", () => {
   const random = new Random(1);
   const parts = characters.flatMap(([, character]) => [character, ...character]);
-  for (let round = 0; round < 500; round++) {
+  for (let cycle = 0; cycle < 500; cycle++) {
     const chosen = Array.from({ length: 12 }, () => random.pick([...parts, "a", "…", "\t"]));
     const line = chosen.join("");
     assert.is(columnsOf(shown(line)), stringWidth(shown(line)), line);

@@ -156,7 +156,7 @@ test("a disk that becomes slow under load costs one trial, and then nothing", ()
 test("few at once are never refused, however long they take", () => {
   const limit = new AdmissionLimit(admissionLimits, 0);
   let nowMs = 0;
-  for (let round = 0; round < 100; round++) {
+  for (let cycle = 0; cycle < 100; cycle++) {
     for (let i = 0; i < admissionLimits.admissionInFlightMin; i++) {
       assert.not(limit.rejects());
       limit.began();

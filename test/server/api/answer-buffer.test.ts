@@ -10,8 +10,8 @@ const values = ["", "1", "2", "22", "ä", "a\r\nB: b", "\n", "\u010a", "x".repea
 test("each response equals its text, and lacks the values with a line end", () => {
   const random = new Random(1);
   let buffer = new AnswerBuffer();
-  for (let round = 0; round < 5_000; round++) {
-    if (round % 100 === 0) buffer = new AnswerBuffer();
+  for (let cycle = 0; cycle < 5_000; cycle++) {
+    if (cycle % 100 === 0) buffer = new AnswerBuffer();
     let head = random.pick(["200 OK\r\n", "200 OK\r\n", "400 No\r\n", "201 Created\r\n"]);
     buffer.begin(head);
     for (let lines = random.below(5); lines > 0; lines--) {

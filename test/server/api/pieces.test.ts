@@ -35,9 +35,9 @@ function drawJson(random: Random, depth: number): unknown {
 
 test("the pieces of any JSON equal its whole text", () => {
   const random = new Random(1);
-  for (let round = 0; round < 100; round++) {
+  for (let cycle = 0; cycle < 100; cycle++) {
     const value = { value: drawJson(random, 3) };
-    assert.ok([...jsonPieces(value)].join("") === JSON.stringify(value), `round ${round}`);
+    assert.ok([...jsonPieces(value)].join("") === JSON.stringify(value), `cycle ${cycle}`);
   }
 });
 

@@ -108,8 +108,8 @@ class Story {
       this.#check();
     }
     const queue = this.#queue;
-    for (let round = 0; queue.jobs().length > 0; round++, queue.nowMs += 6) {
-      assert.ok(round < 200, "the queue drains");
+    for (let cycle = 0; queue.jobs().length > 0; cycle++, queue.nowMs += 6) {
+      assert.ok(cycle < 200, "the queue drains");
       this.#next(this.#taken(), 4);
     }
     assert.not.ok([...queue.stored.keys()].some((key) => key.startsWith("\0group/")));

@@ -52,11 +52,11 @@ export class SelfRepair {
   #tickedMs = 0;
   /** As of the last survey. */
   #leftBehind: readonly NodeId[] = [];
-  /** On the leader: the rounds in a row whose plan had a lagging learner. */
-  #laggedRounds = 0;
+  /** On the leader: the ticks in a row whose plan had a lagging learner. */
+  #laggedTicks = 0;
   #isActing = false;
   #isStopped = false;
-  /** The waits of the last round, so that each is logged once. */
+  /** The waits of the last tick, so that each is logged once. */
   #logged = new Set<string>();
 
   constructor(options: SelfRepairOptions) {
@@ -94,7 +94,7 @@ export class SelfRepair {
 
   #planFor(survey: ClusterSurvey): RepairPlan {
     const leaderId = this.#options.cluster()?.replica.leadership.leaderId ?? null;
-    const laggedMs = this.#laggedRounds * tickMs;
+    const laggedMs = this.#laggedTicks * tickMs;
     return planRepair({ ...survey, absences: this.#absences, leaderId, laggedMs });
   }
 
@@ -130,7 +130,7 @@ export class SelfRepair {
 
   #forgetWaits(): void {
     this.#logged.clear();
-    this.#laggedRounds = 0;
+    this.#laggedTicks = 0;
   }
 
   async #findLeftBehind(): Promise<void> {
@@ -141,7 +141,7 @@ export class SelfRepair {
     const survey = await this.#options.survey();
     if (this.#isStopped) return;
     const plan = this.#planFor(survey);
-    this.#laggedRounds = plan.hasLaggingLearner ? this.#laggedRounds + 1 : 0;
+    this.#laggedTicks = plan.hasLaggingLearner ? this.#laggedTicks + 1 : 0;
     const failures = [
       plan.catalog === survey.shards.catalog ? null : await this.#moveReplicas(survey),
       plan.handover === null ? null : await this.#handOver(survey),

@@ -129,7 +129,7 @@ for (const stopMs of [5_100, 10_300])
     await checks.checkRestore("default", { kind: "newest" });
   });
 
-// One base is probed in turn, so the loss comes at each place of that round.
+// One base is probed in turn, so the loss comes at each place of that pass.
 for (const lostMs of [11_000, 21_000, 31_000, 41_000])
   check(`the next probe notices the loss of the oldest base at ${lostMs} ms`, async (scene) => {
     const { cluster, lines, runUntil, store } = scene;

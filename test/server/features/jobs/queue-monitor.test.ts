@@ -17,7 +17,7 @@ import { JobScene } from "./job-scene.ts";
 
 class Monitored extends JobScene {
   readonly time = new TestTime();
-  /** It is ahead of `time` while timers fire, so that a round takes no time. */
+  /** It is ahead of `time` while timers fire, so that a survey takes no time. */
   nowMs = 0;
   readonly reads = { list: 0, count: 0, linearizable: 0 };
   /** The time that a count takes. */
@@ -120,7 +120,7 @@ test("slow counts take a fiftieth of the time", async () => {
   assert.ok(count >= 36 && count <= 44, `${count} counts`);
 });
 
-test("the rounds end without queues, without scrapes, and with the node", async () => {
+test("the surveys end without queues, without scrapes, and with the node", async () => {
   const scene = new Monitored();
   const isQuiet = async () => (await scene.readsOf(() => scene.pass(5_000))).list === 0;
   assert.equal(await scene.shown(), {});
@@ -200,7 +200,7 @@ test("each job that finishes or fails counts once", async () => {
     return String((await scene.take("mail"))?.["token"]);
   };
   const step = { finish: [await takeOne()], take: 0 };
-  for (let round = 0; round < 2; round++)
+  for (let survey = 0; survey < 2; survey++)
     await scene.ok("POST", "mail/next", step, { "idempotency-key": "k" });
   await scene.monitor.scrape();
   const finish = { op: "finishJob", queue: "mail", token: await takeOne() };
@@ -219,11 +219,11 @@ test("each job that finishes or fails counts once", async () => {
 
 test("the counters of many queues have a limited number of series", async () => {
   const scene = new Monitored();
-  for (const round of [1, 2]) {
-    for (let at = 0; at < 150; at++) scene.store.jobEnds?.add(`${round}-${at}`, "finished");
+  for (const survey of [1, 2]) {
+    for (let at = 0; at < 150; at++) scene.store.jobEnds?.add(`${survey}-${at}`, "finished");
     const { ended } = await scene.monitor.scrape();
     const total = ended.reduce((sum, { finished }) => sum + finished, 0);
-    assert.equal([ended.length, total], [namedQueuesMax + 1, round * 150]);
+    assert.equal([ended.length, total], [namedQueuesMax + 1, survey * 150]);
   }
   await scene.pass(2 * emptyShownMs, emptyShownMs);
   assert.equal((await scene.monitor.scrape()).ended, []);

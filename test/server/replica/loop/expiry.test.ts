@@ -101,14 +101,14 @@ test("few rows take one entry", () => {
   assert.equal([scene.entries, scene.underWay], [1, 0]);
 });
 
-/** Entries of each round until nothing is due, where a round takes so long. */
-function rounds(scene: Scene, roundMs: (entries: number) => number): number[] {
+/** Entries of each wave until nothing is due, where a wave takes so long. */
+function waves(scene: Scene, waveMs: (entries: number) => number): number[] {
   const found: number[] = [];
   scene.expiry.tick();
   while (scene.underWay > 0) {
     const entries = scene.underWay;
     found.push(entries);
-    scene.nowMs += roundMs(entries);
+    scene.nowMs += waveMs(entries);
     for (let at = 0; at < entries; at++) {
       scene.expiry.tick();
       scene.apply();
@@ -118,24 +118,24 @@ function rounds(scene: Scene, roundMs: (entries: number) => number): number[] {
   return found;
 }
 
-test("while very many are due, as many entries go together as keep a round short", () => {
-  const fast = rounds(new Scene(100 * expiredPerEntry), () => 5);
+test("while very many are due, as many entries go together as keep a wave short", () => {
+  const fast = waves(new Scene(100 * expiredPerEntry), () => 5);
   assert.equal(fast.slice(0, 6), [1, 2, 3, 4, 5, 5]);
-  assert.ok(fast.length < 25, `${fast.length} rounds`);
-  const slow = rounds(new Scene(20 * expiredPerEntry), () => 100);
+  assert.ok(fast.length < 25, `${fast.length} waves`);
+  const slow = waves(new Scene(20 * expiredPerEntry), () => 100);
   assert.equal(
     slow,
     Array.from({ length: 20 }, () => 1),
   );
-  const some = rounds(new Scene(100 * expiredPerEntry), (entries) => 10 + 8 * entries);
+  const some = waves(new Scene(100 * expiredPerEntry), (entries) => 10 + 8 * entries);
   assert.equal(some.slice(0, 4), [1, 2, 2, 2]);
   // One that was fast becomes slow.
   let done = 0;
-  const less = rounds(new Scene(30 * expiredPerEntry), () => (done++ < 2 ? 5 : 50));
+  const less = waves(new Scene(30 * expiredPerEntry), () => (done++ < 2 ? 5 : 50));
   assert.equal(less.slice(0, 5), [1, 2, 3, 2, 1]);
 });
 
-/** Ticks beside requests. An entry takes 40 ms, and its round 10 ms more. Returns the share of the time that the sweep has taken. */
+/** Ticks beside requests. An entry takes 40 ms, and its wave 10 ms more. Returns the share of the time that the sweep has taken. */
 function besideRequests(scene: Scene, ticks: number, keysPerTick = 0): number {
   const [startMs, entries] = [scene.nowMs, scene.entries];
   scene.isIdle = false;
@@ -180,12 +180,12 @@ test("a burst waits for the history", () => {
 
 test("after a burst it begins with one again", () => {
   const scene = new Scene(20 * expiredPerEntry);
-  assert.ok(Math.max(...rounds(scene, () => 5)) > 3);
+  assert.ok(Math.max(...waves(scene, () => 5)) > 3);
   scene.dueCount = 10 * expiredPerEntry;
-  assert.is(rounds(scene, () => 5)[0], 1);
+  assert.is(waves(scene, () => 5)[0], 1);
 });
 
-test("the next round begins with a tick", () => {
+test("the next wave begins with a tick", () => {
   const scene = new Scene(2 * expiredPerEntry);
   scene.expiry.tick();
   scene.apply();
@@ -197,7 +197,7 @@ test("the next round begins with a tick", () => {
 test("entries that fail, or find no room, are asked for again", () => {
   const scene = new Scene(10 * expiredPerEntry);
   scene.waitingMax = 2;
-  for (let round = 0; round < 3; round++) {
+  for (let wave = 0; wave < 3; wave++) {
     scene.expiry.tick();
     scene.apply();
     scene.apply();

@@ -9,8 +9,8 @@ test("random changes give the values of a Map", () => {
   const random = new Random(1);
   const [map, model] = [new NumberMap<object>(), new Map<number, object>()];
   const keys = [0, 1, 512, 513, 1024, 2 ** 31, 2 ** 32, 2 ** 45 + 1];
-  for (let round = 0; round < 2_000; round++) {
-    const [key, value] = [random.pick(keys), random.below(2) === 0 ? null : { round }];
+  for (let cycle = 0; cycle < 2_000; cycle++) {
+    const [key, value] = [random.pick(keys), random.below(2) === 0 ? null : { cycle }];
     for (const each of [map, model]) {
       if (value === null) each.delete(key);
       else each.set(key, value);

@@ -128,7 +128,7 @@ test("a rest is not longer than it was to be, however long the process stands st
 test("rests that end early lose no time", () => {
   const scene = started(4);
   let ticks = 0;
-  for (let round = 0; round < 200; round++) {
+  for (let cycle = 0; cycle < 200; cycle++) {
     scene.time.run(49);
     ticks += scene.ticker.takePassed();
     scene.ticker.wake();

@@ -99,15 +99,15 @@ test("a wiped leader is taken in by its successor", () => {
 
 test("each node in turn is wiped, again and again, and nothing is lost", () => {
   const nodes = new SimulatedNodes({ count: 3, limits: { logEntriesMax: 20 } });
-  for (let round = 0; round < 9; round++) {
+  for (let cycle = 0; cycle < 9; cycle++) {
     const leader = nodes.awaitLeader();
-    put(nodes, leader, `k${round}`, `v${round}`);
-    const victim = nodeId(1 + (round % 3));
+    put(nodes, leader, `k${cycle}`, `v${cycle}`);
+    const victim = nodeId(1 + (cycle % 3));
     nodes.wipe(victim);
     awaitVoter(nodes, victim);
   }
-  for (let round = 0; round < 9; round++) {
-    assert.is(get(nodes, nodeId(2), `k${round}`), `v${round}`);
+  for (let cycle = 0; cycle < 9; cycle++) {
+    assert.is(get(nodes, nodeId(2), `k${cycle}`), `v${cycle}`);
   }
   awaitEqual(nodes);
 });

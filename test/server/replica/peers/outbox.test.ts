@@ -22,7 +22,7 @@ test("what is taken is what was added, in order, whatever its sizes", () => {
   const piece = (bytesMax: number): Uint8Array =>
     new Uint8Array(random.below(bytesMax)).fill(random.below(256));
   const outbox = new Outbox({ framesMax: 100, bytesMax: 64 << 20 });
-  for (let round = 0; round < 200; round++) {
+  for (let cycle = 0; cycle < 200; cycle++) {
     const added: Uint8Array[] = [];
     for (let left = random.below(6); left > 0; left--) {
       const tail = random.below(3) === 0 ? null : piece(random.pick([100, 40_000, 200_000]));
@@ -154,7 +154,7 @@ test("busy lanes get equal bytes whatever their frames, and a busy group 0 gets 
 test("a heartbeat waits for at most one frame of a busy shard", () => {
   const outbox = new Outbox(limits);
   fill(outbox, 1, 1 << 20);
-  for (let round = 0; round < 5; round++) {
+  for (let cycle = 0; cycle < 5; cycle++) {
     takeFrame(outbox);
     outbox.add(frameFor(2, 50), 2);
     assert.ok(takeFrame(outbox).lane === 2 || takeFrame(outbox).lane === 2);

@@ -82,7 +82,7 @@ test("puts, deletions, new deadlines and flushes between the steps are all in th
       else scene.store.flushSome(5);
     };
     const { compare } = listerOf(scene, () => random.pick([0, 0, 0, 5]), change);
-    for (let round = 0; round < 500; round++) {
+    for (let cycle = 0; cycle < 500; cycle++) {
       change();
       await compare({
         ...whole,

@@ -495,7 +495,7 @@ test("who never has room for a snapshot keeps neither the log nor the leader bus
   };
   let longest = 0;
   const leader = nodes.awaitLeader();
-  for (let round = 0; round < 30; round++) {
+  for (let cycle = 0; cycle < 30; cycle++) {
     writeKeys(nodes, 60);
     nodes.time.run(2_000);
     longest = Math.max(longest, nodes.host(leader).log.bytes);
@@ -525,7 +525,7 @@ test("a follower that breaks off again and again does not keep the log for ever"
   };
   const leader = nodes.awaitLeader();
   let longest = 0;
-  for (let round = 0; round < 30; round++) {
+  for (let cycle = 0; cycle < 30; cycle++) {
     writeKeys(nodes, 60);
     nodes.time.run(500);
     longest = Math.max(longest, nodes.host(leader).log.bytes);

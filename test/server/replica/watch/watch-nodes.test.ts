@@ -86,10 +86,10 @@ test("watchers of every node see one sequence, over leader changes and restarts"
   const followers = new Map(nodes.ids.map((id) => [id, new Follower(nodes, id)]));
   nodes.awaitLeader();
   const acknowledged: string[] = [];
-  for (let round = 0; round < 6; round++) {
+  for (let cycle = 0; cycle < 6; cycle++) {
     const calls = nodes.running.flatMap((id) =>
       Array.from({ length: 20 }, (_, at) => {
-        const [key, value] = [`k${at % 7}`, `${round}/${id}/${at}`];
+        const [key, value] = [`k${at % 7}`, `${cycle}/${id}/${at}`];
         return { key, value, call: nodes.put(id, key, value) };
       }),
     );

@@ -295,7 +295,7 @@ test("a watcher that reads nothing is cut off once the history has passed it, an
   const scene = new Scene({ watchChangesMax: 3_000 });
   const slow = scene.open(all);
   const fast = scene.open(all);
-  for (let round = 0; round < 5; round++) {
+  for (let cycle = 0; cycle < 5; cycle++) {
     for (let at = 0; at < 1_000; at++) scene.apply(put(`k${at}`));
     assert.is((await fast.read()).length, 1_000);
   }

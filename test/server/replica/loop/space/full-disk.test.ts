@@ -217,7 +217,7 @@ test("a voter that can still write ends its pending writes before it is suspende
 
 test("the log stays bounded beside a suspended voter, which returns by a snapshot", () => {
   const { nodes, leader, poor } = outgrown(20, "follower", shortLog);
-  for (let round = 0; round < 10; round++) add(nodes, leader, 20);
+  for (let cycle = 0; cycle < 10; cycle++) add(nodes, leader, 20);
   const { firstLogIndex, lastLogIndex } = nodes.replica(leader).info;
   assert.ok(lastLogIndex - firstLogIndex < 100);
   assert.not.match(nodes.notices.join(), "snapshot");
@@ -296,7 +296,7 @@ function withLowLog() {
 
 test("overwrites do not fill a low disk with its log, so deletes go on when another voter ends", () => {
   const { nodes, leader, third } = withLowLog();
-  for (let round = 0; round < 100; round++) add(nodes, leader, 5);
+  for (let cycle = 0; cycle < 100; cycle++) add(nodes, leader, 5);
   assert.not.match(nodes.warnings.join(), /the disk is full|falls behind/);
   nodes.crash(third);
   assert.ok(answered(nodes, remove(nodes, leader, "a"))?.ok);
@@ -306,7 +306,7 @@ test("a needed voter takes more missed entries than its disk holds, if the data 
   const { nodes, leader, poor, third } = withLowLog();
   add(nodes, leader, 80);
   assert.ok(nodes.replica(poor).info.isLeftBehind);
-  for (let round = 0; round < 100; round++) add(nodes, leader, 5);
+  for (let cycle = 0; cycle < 100; cycle++) add(nodes, leader, 5);
   nodes.crash(third);
   nodes.time.run(4_000);
   assert.ok(answered(nodes, remove(nodes, leader, "a"))?.ok);
@@ -457,13 +457,13 @@ test("all disks full: reads are answered after each restart, nothing is lost, an
   const call = nodes.put(leader, "b", "2".repeat(3_000));
   const outcome = answered(nodes, call, 10_000);
   assert.equal(outcome, { ok: false, error: "timeout", outcome: "unknown" });
-  for (let round = 0; round < 3; round++) {
+  for (let cycle = 0; cycle < 3; cycle++) {
     for (const id of nodes.ids) {
       nodes.crash(id);
       nodes.start(id);
     }
     nodes.awaitLeader();
-    for (const id of nodes.ids) assert.is(read(nodes, id, "a"), "1", `round ${round}, node ${id}`);
+    for (const id of nodes.ids) assert.is(read(nodes, id, "a"), "1", `cycle ${cycle}, node ${id}`);
     assertAlive(nodes);
   }
   empty(nodes, ...nodes.ids);
@@ -521,7 +521,7 @@ for (const [room, diskReserveBytes, freeBytes] of [
     const logSizes = { segmentBytes: 8 << 20, preallocateBytes: 256 << 10 };
     const nodes = new SimulatedNodes({ count: 3, logSizes, limits: { diskReserveBytes } });
     const late = other(nodes, nodes.awaitLeader());
-    for (let round = 0; round < 6; round++) {
+    for (let cycle = 0; cycle < 6; cycle++) {
       crashLater(nodes, late);
       const leader = nodes.awaitLeader();
       nodes.time.run(reportMs);
@@ -537,7 +537,7 @@ for (const [room, diskReserveBytes, freeBytes] of [
         nodes.start(id);
       }
       nodes.time.run(5 * defaultLimits.electionTimeoutMs);
-      assert.is(read(nodes, late, "a")?.length, 100_000, `round ${round}`);
+      assert.is(read(nodes, late, "a")?.length, 100_000, `cycle ${cycle}`);
       assert.ok(answered(nodes, remove(nodes, late, "a"))?.ok);
       empty(nodes, leader);
       nodes.start(other(nodes, leader, late));

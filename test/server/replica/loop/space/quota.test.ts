@@ -66,10 +66,10 @@ function cluster() {
   const write = (command: Command, id?: NodeId): WriteAnswer =>
     must(writeAll([command], id)[0], "it has an answer");
   const size = (): number => nodes.replica(leader).info.dataBytes;
-  /** Sends rounds of writes until all of one round are rejected. Returns the growth of the data. */
-  const flood = (round: () => Command[]): number => {
+  /** Sends cycles of writes until all of one cycle are rejected. Returns the growth of the data. */
+  const flood = (cycle: () => Command[]): number => {
     const before = size();
-    while (writeAll(round()).some(({ ok }) => ok)) {
+    while (writeAll(cycle()).some(({ ok }) => ok)) {
       assert.ok(size() - before < 2 * reserveBytes, "the growth has no bound");
     }
     return size() - before;
@@ -307,12 +307,12 @@ test("steps in flight take and finish jobs when the reserve is used up", () => {
 test("a backlog whose idempotency keys are larger than the reserve is worked off without a rejection", () => {
   const { nodes, writeAll, size } = cluster();
   nodes.quotaBytes = null;
-  const rounds = times(8, (round) => times(200, (at) => `${round}-${at}`));
-  for (const ids of rounds) writeAll(ids.map(addingJob));
+  const cycles = times(8, (cycle) => times(200, (at) => `${cycle}-${at}`));
+  for (const ids of cycles) writeAll(ids.map(addingJob));
   nodes.time.run(20_000);
   nodes.quotaBytes = 1;
   const before = size();
-  for (const ids of rounds) {
+  for (const ids of cycles) {
     assert.ok(writeAll(ids.map((id) => forDay(takingJob(id)))).every(succeeded));
     assert.ok(
       writeAll(ids.map((id) => forDay(finishOf("mail", jobToken(2, id))))).every(succeeded),

@@ -1,24 +1,24 @@
 /**
  * Paces background work that goes through the log. The size of an entry is fixed, because all replicas must do equal work. So
- * the leader paces their number. A *round* is some entries that are in flight together. It begins with a tick, and has:
+ * the leader paces their number. A *wave* is some entries that are in flight together. It begins with a tick, and has:
  *
- * - *Entries for the writers*: as much work as they have added since the last round. So the work keeps up with them.
- * - *Entries for the backlog*: as many as keep the round short, because requests wait for it. While the backlog *yields* to
+ * - *Entries for the writers*: as much work as they have added since the last wave. So the work keeps up with them.
+ * - *Entries for the backlog*: as many as keep the wave short, because requests wait for it. While the backlog *yields* to
  *   requests, that is one entry, and a pause follows it.
  */
 
 const entriesMax = 5;
-const [fastRoundMs, slowRoundMs] = [25, 40];
-/** About the part of a round that is syncs and messages. It holds up no request, so it causes no pause. */
+const [fastWaveMs, slowWaveMs] = [25, 40];
+/** About the part of a wave that is syncs and messages. It holds up no request, so it causes no pause. */
 const commitMs = 10;
-/** A longer round has mostly waited for the network, or for other writes. */
+/** A longer wave has mostly waited for the network, or for other writes. */
 const workMsMax = 60;
 
-export class RoundPace {
+export class WavePace {
   #size = 1;
   /** The part of the writers' work that needs no further entries. */
   #covered = 0;
-  /** Null unless the round in flight has entries for the backlog. */
+  /** Null unless the wave in flight has entries for the backlog. */
   #beganMs: number | null = null;
   #last = { endMs: -Infinity, workMs: 0 };
 
@@ -45,13 +45,13 @@ export class RoundPace {
     return this.#size;
   }
 
-  /** Call it when the last entry of a round has its result. */
+  /** Call it when the last entry of a wave has its result. */
   ended(nowMs: number): void {
     if (this.#beganMs === null) return;
     const tookMs = nowMs - this.#beganMs;
     this.#beganMs = null;
     this.#last = { endMs: nowMs, workMs: Math.min(workMsMax, tookMs - commitMs) };
-    if (tookMs < fastRoundMs) this.#size = Math.min(entriesMax, this.#size + 1);
-    else if (tookMs > slowRoundMs) this.#size = Math.max(1, this.#size - 1);
+    if (tookMs < fastWaveMs) this.#size = Math.min(entriesMax, this.#size + 1);
+    else if (tookMs > slowWaveMs) this.#size = Math.max(1, this.#size - 1);
   }
 }
