@@ -8,7 +8,7 @@ import {
   recordKey,
   recordPrefix,
   retryingCall,
-  type CallLane,
+  type CallIndexName,
   type CallPlace,
   type CallType,
   type PendingCall,
@@ -122,7 +122,7 @@ export const callsOfObject =
   };
 
 /** Reads pages of the calls of all objects of a kind, in the order of their times. Each line begins with the object. */
-export function callsOfKind(view: OpenView, kind: string, lane: CallLane) {
+export function callsOfKind(view: OpenView, kind: string, indexName: CallIndexName) {
   /** The calls of the last page. A record is written together with its index key, so they have one revision. */
   let known = new Map<string, PendingCall | null>();
   const callOf = async ({ key, revision }: JsonEntry, signal: AbortSignal) => {
@@ -133,7 +133,7 @@ export function callsOfKind(view: OpenView, kind: string, lane: CallLane) {
     return [id, call?.at === place.at ? call : null] as const;
   };
   return async (cursor: string | undefined, signal: AbortSignal): Promise<TablePage> => {
-    const page = await keysFrom({ prefix: indexPrefix(kind, lane), limit, cursor }, signal);
+    const page = await keysFrom({ prefix: indexPrefix(kind, indexName), limit, cursor }, signal);
     known = new Map(await Promise.all(page.rows.map((row) => callOf(row, signal))));
     const calls = [...known.values()].filter((call) => call !== null);
     const lead = ({ id }: PendingCall) => [nameLink(viewAddress("objects", { kind, id }), id)];

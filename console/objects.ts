@@ -28,12 +28,12 @@ const sections = {
   failed: "Failed calls",
 } as const;
 
-const lanes = { waiting: "due.call", outgoing: "due.send", failed: "failed" } as const;
-const laneNames = Object.keys(lanes) as (keyof typeof lanes)[];
+const indexNames = { waiting: "due.call", outgoing: "due.send", failed: "failed" } as const;
+const callSections = Object.keys(indexNames) as (keyof typeof indexNames)[];
 
-/** The numbers of calls, in the order of `laneNames`. */
+/** The numbers of calls, in the order of `callSections`. */
 const callCounts = (kind: string, signal: AbortSignal): Promise<number[]> =>
-  Promise.all(laneNames.map((name) => countBelow(indexPrefix(kind, lanes[name]), signal)));
+  Promise.all(callSections.map((name) => countBelow(indexPrefix(kind, indexNames[name]), signal)));
 
 export function objectsView(view: OpenView): View {
   const [kind, id] = [view.query.get("kind"), view.query.get("id")];
@@ -84,7 +84,7 @@ function allKinds(view: OpenView): View {
     if (!verdicts.has(kind)) verdicts.set(kind, await isKind(kind, visible));
     if (!verdicts.get(kind)) return [];
     const counts = await callCounts(kind, visible);
-    const numbers = laneNames.map((show, at) =>
+    const numbers = callSections.map((show, at) =>
       countLink(countText(counts[at] ?? 0), {
         href: viewAddress("objects", { kind, show }),
         show,
@@ -102,7 +102,7 @@ function allKinds(view: OpenView): View {
     const [kind, id] = text.split(/\/(.*)/s);
     go("objects", { kind, id });
   };
-  const columns = ["Kind", ...laneNames.map((name) => sections[name])];
+  const columns = ["Kind", ...callSections.map((name) => sections[name])];
   const empty = "There are no objects here.";
   return {
     title: "Objects",
@@ -130,7 +130,7 @@ function oneKind(view: OpenView, kind: string): View {
   );
   const states = new PreviewReader(signal);
   const showCounts = (counts: readonly number[]): void =>
-    laneNames.forEach((name, at) => showCount(name, countText(counts[at] ?? 0)));
+    callSections.forEach((name, at) => showCount(name, countText(counts[at] ?? 0)));
   view.follow({ read: (visible) => callCounts(kind, visible), show: showCounts });
 
   const readObjects = async (
@@ -166,7 +166,7 @@ function oneKind(view: OpenView, kind: string): View {
             label: sections[section],
             columns: ["Object", ...callColumns],
             empty: emptyTexts[section],
-            read: callsOfKind(view, kind, lanes[section]),
+            read: callsOfKind(view, kind, indexNames[section]),
           }),
         ];
   return {

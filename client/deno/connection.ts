@@ -7,7 +7,7 @@ import { joined, textOf } from "../values/bytes.ts";
 import { checkLimit } from "./limits.ts";
 import { bytesIn, field, hexOf, messageOf, type MessageField } from "./message.ts";
 import { storedEntryIn, type DenoValues, type StoredEntry } from "./stored-value.ts";
-import { WriteLanes } from "./write-lanes.ts";
+import { WriteStrands } from "./write-strands.ts";
 import { jsonPost } from "../requests/request-parts.ts";
 
 /** The part of the client that a database uses. */
@@ -63,7 +63,7 @@ export class DenoConnection {
   readonly #closing = new AbortController();
   /** Calls that wait for earlier ones are still sent after `close`. */
   readonly #order = new CallOrder(waitMsMax, new AbortController().signal);
-  readonly #lanes: WriteLanes;
+  readonly #strands: WriteStrands;
   /** The query of a write, which says how the nodes store `expireIn`. */
   readonly #writeQuery: string;
 
@@ -84,7 +84,7 @@ export class DenoConnection {
     this.#name = name;
     this.#path = name === "" ? "" : `/deno/${name}`;
     this.#writeQuery = usesDates ? "?expiry=date" : "";
-    this.#lanes = new WriteLanes({
+    this.#strands = new WriteStrands({
       path: `${this.#path}/v2/atomic_writes${this.#writeQuery}`,
       timeoutMs: waitMsMax,
       request: (request) => client.request({ ...request, headers }),
@@ -147,9 +147,9 @@ export class DenoConnection {
   write(fields: readonly MessageField[], uses: KeyUses = new Map()): Promise<Uint8Array> {
     const claims = Array.from(uses, ([keys, use]) => ({ keys, use }));
     const write = messageOf(fields);
-    const inLane = this.#lanes.takes(write) ? this.#order.laneFor(claims, "queue") : null;
-    return this.#order.run(inLane?.claims ?? claims, { write: true }, () =>
-      inLane === null ? this.#writeAlone(write) : this.#lanes.write(write, inLane.lane),
+    const inStrand = this.#strands.takes(write) ? this.#order.strandFor(claims, "queue") : null;
+    return this.#order.run(inStrand?.claims ?? claims, { write: true }, () =>
+      inStrand === null ? this.#writeAlone(write) : this.#strands.write(write, inStrand.strand),
     );
   }
 

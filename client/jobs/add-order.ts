@@ -1,7 +1,7 @@
 /**
  * Keeps the order of a *burst*: the calls of `add` on one queue without an `await` between them, as in `Promise.all`.
  *
- * Requests can overtake each other, so only one request of a burst is in flight. Calls that share requests have one lane
+ * Requests can overtake each other, so only one request of a burst is in flight. Calls that share requests have one strand
  * (`keys/call-queue.ts`). A call with a request of its own waits for the earlier calls, and the later calls wait for it.
  * Bursts do not wait for each other, so the independent calls of a server stay concurrent.
  *
@@ -17,7 +17,7 @@ import { afterRunningCode } from "../values/event-loop.ts";
 const roundTripsMax = 32;
 
 export interface AddTerms {
-  readonly lane: string;
+  readonly strand: string;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -30,7 +30,7 @@ interface NewCall extends Pick<AddTerms, "signal"> {
 interface LastCall {
   /** The number of calls in the burst. */
   readonly count: number;
-  readonly lane: string;
+  readonly strand: string;
   /** Successive calls with this sign do not wait for each other here. */
   readonly isGrouped: boolean;
   /** Resolves when the call may be sent. Null if it was sent at once. */
@@ -57,16 +57,16 @@ export class AddOrder {
   ): Promise<R> {
     if (this.#bursts.size === 0) afterRunningCode(() => this.#bursts.clear());
     const last = this.#bursts.get(path);
-    const lane = last?.lane ?? String(this.#burstCount++);
+    const strand = last?.strand ?? String(this.#burstCount++);
     const count = (last?.count ?? 0) + 1;
     const isGrouped = isShared || (!canShare && count > roundTripsMax);
     const ready =
       last === undefined ? null : isGrouped && last.isGrouped ? last.ready : endOf(last);
-    const terms = { lane, signal };
+    const terms = { strand, signal };
     const result =
       ready === null ? send(terms) : orAborted(ready, signal).then(() => send(terms), rejectUnsent);
     const earlier = signal === undefined ? undefined : last;
-    this.#bursts.set(path, { lane, count, isGrouped, ready, result, earlier });
+    this.#bursts.set(path, { strand, count, isGrouped, ready, result, earlier });
     return result;
   }
 }

@@ -91,7 +91,7 @@ class NamedCalls<T, R> {
     this.#queues.set(name, known);
     known.calls++;
     try {
-      return await known.queue.call(item, terms?.signal, terms?.lane);
+      return await known.queue.call(item, terms?.signal, terms?.strand);
     } finally {
       if (--known.calls === 0) this.#queues.delete(name);
     }

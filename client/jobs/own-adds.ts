@@ -75,9 +75,9 @@ export class OwnAdds {
     return this.#keyed.canShare({ path });
   }
 
-  /** The jobs of one `lane` are added in their order. */
-  add(path: string, body: string, { lane, signal }: AddTerms): Promise<AddedJob> {
-    return this.#queues.current.call({ path, body, signal, keyed: null }, signal, lane);
+  /** The jobs of one `strand` are added in their order. */
+  add(path: string, body: string, { strand, signal }: AddTerms): Promise<AddedJob> {
+    return this.#queues.current.call({ path, body, signal, keyed: null }, signal, strand);
   }
 
   async #send(adds: readonly Adding[], shard: number | undefined): Promise<Results> {

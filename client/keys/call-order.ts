@@ -36,9 +36,9 @@ export interface Claim {
   readonly use: Use;
 }
 
-export interface JoinedLane {
-  readonly lane: string;
-  /** The first key of the lane. */
+export interface JoinedStrand {
+  readonly strand: string;
+  /** The first key of the strand. */
   readonly key: string;
   /** They replace the claims of the call. */
   readonly claims: readonly Claim[];
@@ -164,10 +164,10 @@ export class CallOrder {
   }
 
   /**
-   * The lane of `queue` in which a call follows the earlier calls on its keys. Null if a lane would save it no wait. Calls with
-   * several keys have a common lane if they write the same keys.
+   * The strand of `queue` in which a call follows the earlier calls on its keys. Null if a strand would save it no wait. Calls with
+   * several keys have a common strand if they write the same keys.
    */
-  laneFor(claims: readonly Claim[], queue: `queue${string}`): JoinedLane | null {
+  strandFor(claims: readonly Claim[], queue: `queue${string}`): JoinedStrand | null {
     const own = claims.length === 1 ? claims : claims.filter(({ use }) => use === "write");
     const keys = own.map((claim) => claim.keys);
     if (!keys.every((key) => typeof key === "string")) return null;
@@ -176,12 +176,12 @@ export class CallOrder {
       ? keys.some((key) => this.lastUseOf(key) === queue)
       : own.some((claim) => this.wouldWait(claim));
     if (!gains) return null;
-    const lane = keys.sort().join("\0");
-    const use: Use = keys.length === 1 ? queue : `${queue} ${lane}`;
-    // The first claim keeps the order in which the calls of a lane enter the queue.
+    const strand = keys.sort().join("\0");
+    const use: Use = keys.length === 1 ? queue : `${queue} ${strand}`;
+    // The first claim keeps the order in which the calls of a strand enter the queue.
     const others = claims.filter((claim) => !own.includes(claim));
-    const inLane = keys.map((key) => ({ keys: key, use }));
-    return { lane, key: keys[0] ?? "", claims: [...inLane, ...others] };
+    const inStrand = keys.map((key) => ({ keys: key, use }));
+    return { strand, key: keys[0] ?? "", claims: [...inStrand, ...others] };
   }
 
   /** Does what `run` does for one key. Most keys have no earlier call, and then this costs much less. `send` must not throw. */

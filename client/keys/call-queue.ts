@@ -10,8 +10,8 @@
  *   4. If a request fails, and no other one had an answer for the time of a call, the calls that have waited for that
  *      long fail with it. Otherwise the queue would grow while no node answers.
  *
- * Calls with the same *lane* take effect in their order. So at most one request has calls of a lane: its first ones. The
- * others wait until that request has ended. A read in a lane joins a request only between two writes of the lane.
+ * Calls with the same *strand* take effect in their order. So at most one request has calls of a strand: its first ones. The
+ * others wait until that request has ended. A read in a strand joins a request only between two writes of the strand.
  * Otherwise it is sent by `alone`, at the same time as the reads next to it.
  */
 
@@ -24,9 +24,9 @@ import { afterRunningCode, soon, thisContext } from "../values/event-loop.ts";
 /** The maximum number of requests without an answer. */
 const requestsMax = 4;
 
-/** A call without a lane that has to be sent again, because the answer had no room for its result. */
+/** A call without a strand that has to be sent again, because the answer had no room for its result. */
 export const again = Symbol("again");
-/** A call that was not executed, and needs a request of its own. The later calls of its lane in the request have this result too. */
+/** A call that was not executed, and needs a request of its own. The later calls of its strand in the request have this result too. */
 export const apart = Symbol("apart");
 
 export type SharedResult<R> = R | KvError | typeof again | typeof apart;
@@ -47,7 +47,7 @@ export interface Sender<T, R> {
   readonly timeoutMs: number;
   /**
    * Begins a request. The function that it returns adds a call, or returns false if that does not fit. The first call
-   * must fit. `isBehind`: the call before it has the same lane.
+   * must fit. `isBehind`: the call before it has the same strand.
    */
   readonly newRequest: () => (item: T, isBehind: boolean) => boolean;
   /**
@@ -59,18 +59,18 @@ export interface Sender<T, R> {
   readonly isWorthMore?: (load: QueueLoad) => boolean;
   /** Whether the call skips the queue if it is likely to be alone. */
   readonly sendsAtOnce?: (item: T) => boolean;
-  /** Whether the call only reads, although it is in a lane of writes. */
-  readonly isLaneRead?: (item: T) => boolean;
+  /** Whether the call only reads, although it is in a strand of writes. */
+  readonly isStrandRead?: (item: T) => boolean;
   /** Resolves to the results in the order of the calls, or to null if each call needs a request of its own. */
   readonly together: (items: readonly T[]) => Promise<readonly SharedResult<R>[] | null>;
   /** Sends a call with a request of its own, which ends with the signal of the call. */
-  readonly alone: (item: T, signal: AbortSignal | undefined, lane: string | null) => Promise<R>;
+  readonly alone: (item: T, signal: AbortSignal | undefined, strand: string | null) => Promise<R>;
 }
 
 /** A call without a result. */
 interface Waiting<T, R> {
   readonly item: T;
-  readonly lane: string | null;
+  readonly strand: string | null;
   readonly signal: AbortSignal | undefined;
   readonly sinceMs: number;
   readonly resolve: (result: R) => void;
@@ -81,26 +81,26 @@ interface Waiting<T, R> {
   state: "waiting" | "sent" | "over";
   /** Whether a request with this call has been rejected, so that it shares no other one. */
   isApart: boolean;
-  /** The next call of its lane. */
+  /** The next call of its strand. */
   next: Waiting<T, R> | null;
   /** Called when the signal aborts. Null without a signal. */
   abort: (() => void) | null;
 }
 
 /**
- * The calls of a lane that have not ended. Both are null afterwards: V8 keeps the deleted entries of a map for a while,
+ * The calls of a strand that have not ended. Both are null afterwards: V8 keeps the deleted entries of a map for a while,
  * and would keep the calls with them.
  */
-interface Lane<T, R> {
+interface Strand<T, R> {
   first: Waiting<T, R> | null;
   last: Waiting<T, R> | null;
 }
 
 export class CallQueue<T, R> {
   readonly #sender: Sender<T, R>;
-  /** The calls that can be sent now. Of a lane, that is at most the first one. */
+  /** The calls that can be sent now. Of a strand, that is at most the first one. */
   #ready: Waiting<T, R>[] = [];
-  readonly #lanes = new Map<string, Lane<T, R>>();
+  readonly #strands = new Map<string, Strand<T, R>>();
   #requests = 0;
   #sent = 0;
   #isDue = false;
@@ -113,12 +113,12 @@ export class CallQueue<T, R> {
     this.#lastAnswer = new LastAnswer(sender.timeoutMs);
   }
 
-  call(item: T, signal: AbortSignal | undefined, lane: string | null = null): Promise<R> {
+  call(item: T, signal: AbortSignal | undefined, strand: string | null = null): Promise<R> {
     const isAtOnce = this.#isLikelyAlone() && !this.#isDue && this.#sender.sendsAtOnce?.(item);
     return new Promise((resolve, reject) => {
       const call: Waiting<T, R> = {
         item,
-        lane,
+        strand,
         signal,
         sinceMs: performance.now(),
         resolve,
@@ -130,14 +130,14 @@ export class CallQueue<T, R> {
         abort: null,
       };
       if (signal !== undefined) this.#listen(call, signal);
-      const earlier = lane === null ? undefined : this.#lanes.get(lane);
+      const earlier = strand === null ? undefined : this.#strands.get(strand);
       if (earlier?.last) {
         earlier.last.next = call;
         earlier.last = call;
         return;
       }
-      if (lane !== null) this.#lanes.set(lane, { first: call, last: call });
-      if (this.#isLaneRead(call)) return this.#sendReads(call);
+      if (strand !== null) this.#strands.set(strand, { first: call, last: call });
+      if (this.#isStrandRead(call)) return this.#sendReads(call);
       if (isAtOnce === true) return this.#start([call]);
       this.#ready.push(call);
       this.#flushSoon();
@@ -185,7 +185,7 @@ export class CallQueue<T, R> {
     });
   }
 
-  /** Takes the calls of the next request. Calls of one lane follow each other. */
+  /** Takes the calls of the next request. Calls of one strand follow each other. */
   #take(): Waiting<T, R>[] {
     const fits = this.#sender.newRequest();
     const calls: Waiting<T, R>[] = [];
@@ -205,39 +205,41 @@ export class CallQueue<T, R> {
         if (!fits(next.item, true)) break;
         calls.push(next);
       }
-      while (this.#isLaneRead(calls.at(-1))) calls.pop();
+      while (this.#isStrandRead(calls.at(-1))) calls.pop();
     }
     this.#ready.splice(0, count);
     return calls;
   }
 
-  /** The calls of a lane have ended up to this one. */
-  #release({ lane, next }: Waiting<T, R>): void {
-    const calls = lane === null ? undefined : this.#lanes.get(lane);
-    if (lane === null || calls === undefined) return;
+  /** The calls of a strand have ended up to this one. */
+  #release({ strand, next }: Waiting<T, R>): void {
+    const calls = strand === null ? undefined : this.#strands.get(strand);
+    if (strand === null || calls === undefined) return;
     calls.first = next;
     if (next === null) {
       calls.last = null;
-      this.#lanes.delete(lane);
+      this.#strands.delete(strand);
       return;
     }
-    if (this.#isLaneRead(next)) return this.#sendReads(next);
+    if (this.#isStrandRead(next)) return this.#sendReads(next);
     this.#ready.push(next);
     this.#flushSoon();
   }
 
-  #isLaneRead(call: Waiting<T, R> | null | undefined): call is Waiting<T, R> & { lane: string } {
-    return typeof call?.lane === "string" && this.#sender.isLaneRead?.(call.item) === true;
+  #isStrandRead(
+    call: Waiting<T, R> | null | undefined,
+  ): call is Waiting<T, R> & { strand: string } {
+    return typeof call?.strand === "string" && this.#sender.isStrandRead?.(call.item) === true;
   }
 
-  /** Sends the reads at the start of a lane. They do not count as requests, because they share requests with other reads. */
+  /** Sends the reads at the start of a strand. They do not count as requests, because they share requests with other reads. */
   #sendReads(first: Waiting<T, R>): void {
     let last = first;
     let running = 0;
     const ended = (): void => {
       if (--running === 0) this.#release(last);
     };
-    for (let read: Waiting<T, R> | null = first; this.#isLaneRead(read); read = read.next) {
+    for (let read: Waiting<T, R> | null = first; this.#isStrandRead(read); read = read.next) {
       const call = read;
       last = call;
       running++;
@@ -321,8 +323,8 @@ export class CallQueue<T, R> {
   }
 
   *#unsent(): Generator<Waiting<T, R>> {
-    yield* this.#ready.filter(({ lane, state }) => lane === null && state === "waiting");
-    for (const { first } of this.#lanes.values()) {
+    yield* this.#ready.filter(({ strand, state }) => strand === null && state === "waiting");
+    for (const { first } of this.#strands.values()) {
       for (let call = first; call !== null; call = call.next) {
         if (call.state === "waiting") yield call;
       }
@@ -341,7 +343,7 @@ export class CallQueue<T, R> {
     try {
       if (call.state === "over") return;
       call.state = "sent";
-      call.resolve(await this.#sender.alone(call.item, call.signal, call.lane));
+      call.resolve(await this.#sender.alone(call.item, call.signal, call.strand));
       this.#lastAnswer.came();
     } catch (error) {
       call.reject(error);
@@ -355,10 +357,10 @@ export class CallQueue<T, R> {
 
 const runNow = (run: () => void): void => run();
 
-/** Whether the call at this position has the lane of the call before it. */
+/** Whether the call at this position has the strand of the call before it. */
 function isBehind<T, R>(calls: readonly Waiting<T, R>[], at: number): boolean {
-  const lane = calls[at]?.lane ?? null;
-  return lane !== null && lane === calls[at - 1]?.lane;
+  const strand = calls[at]?.strand ?? null;
+  return strand !== null && strand === calls[at - 1]?.strand;
 }
 
 function stopListening<T, R>({ signal, abort }: Waiting<T, R>): void {

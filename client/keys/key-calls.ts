@@ -3,7 +3,7 @@
  * then shares a request with other calls (`together.ts`) or sends its own. The arguments belong to the call: `client.ts`
  * has copied them.
  *
- * A small call does not wait for the earlier calls on its key if it can follow them in one request. It joins their *lane*
+ * A small call does not wait for the earlier calls on its key if it can follow them in one request. It joins their *strand*
  * in the queue of writes (`call-queue.ts`).
  */
 
@@ -25,7 +25,7 @@ import {
 import { readKey, type WaitStart } from "./read-key.ts";
 import {
   claimsOf,
-  fitsInLane,
+  fitsInStrand,
   transactionSender,
   type TransactionPort,
 } from "./send-transaction.ts";
@@ -37,7 +37,7 @@ import {
   sharedPut,
   type SharedWrite,
 } from "./shared-write.ts";
-import { Together, type LanePlace, type TogetherPort } from "./together.ts";
+import { Together, type StrandPlace, type TogetherPort } from "./together.ts";
 import {
   plainView,
   Transaction,
@@ -156,23 +156,23 @@ export class KeyCalls {
     if (!this.#together.takes(write)) return this.#inOrder(key, "write", options, alone);
     const queues = this.#together.writeQueues;
     return this.#inOrder(key, queues.use, options, () =>
-      this.#together.queue({ write, alone }, options, { queues, lane: key, key }),
+      this.#together.queue({ write, alone }, options, { queues, strand: key, key }),
     );
   }
 
   get(key: string, options: ReadOptions): Promise<Entry | undefined | null> {
     const queues = this.#together.writeQueues;
-    const isBehindLane = this.#order.lastUseOf(key) === queues.use;
-    if (!isBehindLane || !isPlainRead(options) || !this.#together.takesReads) {
+    const isBehindStrand = this.#order.lastUseOf(key) === queues.use;
+    if (!isBehindStrand || !isPlainRead(options) || !this.#together.takesReads) {
       return this.#inOrder(key, readingOf(options), options, () => this.#get(key, options));
     }
     const call = { signal: options.signal, write: false };
     return this.#order.runOnKey({ keys: key, use: queues.use }, call, () =>
-      this.#getInLane(options, { queues, lane: key, key }),
+      this.#getInStrand(options, { queues, strand: key, key }),
     );
   }
 
-  async #getInLane(options: ReadOptions, place: LanePlace): Promise<Entry | undefined | null> {
+  async #getInStrand(options: ReadOptions, place: StrandPlace): Promise<Entry | undefined | null> {
     type Found = { entry: Entry | undefined | null } | { results: readonly unknown[] };
     const alone = async (): Promise<Found> => ({ entry: await this.#get(place.key, options) });
     const read = { write: sharedGet(place.key), alone };
@@ -309,12 +309,12 @@ export class KeyCalls {
       );
     }
     const queues = this.#together.writeQueues;
-    const joined = this.#order.laneFor(claims, queues.use);
-    if (joined === null || !this.#together.takesReads || !fitsInLane(json, options)) {
+    const joined = this.#order.strandFor(claims, queues.use);
+    if (joined === null || !this.#together.takesReads || !fitsInStrand(json, options)) {
       return this.#order.run(claims, call, () => send(json, options));
     }
-    const { lane, key } = joined;
-    return this.#order.run(joined.claims, call, () => send(json, options, { queues, lane, key }));
+    const { strand, key } = joined;
+    return this.#order.run(joined.claims, call, () => send(json, options, { queues, strand, key }));
   }
 
   /** The first page waits for the earlier writes in the range. */

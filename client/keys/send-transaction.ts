@@ -6,7 +6,7 @@ import { jsonHeaders } from "../requests/request-parts.ts";
 import { withPartNames, type PartNames } from "./part-names.ts";
 import type { KeyedWrites } from "./keyed-writes.ts";
 import { isSmallTransaction, sharedTransaction } from "./shared-write.ts";
-import type { LanePlace, Together } from "./together.ts";
+import type { StrandPlace, Together } from "./together.ts";
 import type { Operation, TransactionJson } from "./transaction.ts";
 import { additionUse, textOfKey, type Claim, type Use } from "./call-order.ts";
 import { KvError } from "../values/error.ts";
@@ -19,10 +19,10 @@ export interface TransactionPort extends Pick<RequestPort, "request"> {
   readonly keyed: KeyedWrites;
 }
 
-/** `names` are the parts of a transaction that the caller knows. Only a transaction that `fitsInLane` may have a `place`. */
+/** `names` are the parts of a transaction that the caller knows. Only a transaction that `fitsInStrand` may have a `place`. */
 export const transactionSender =
   (port: TransactionPort, names: PartNames) =>
-  async (json: TransactionJson, options: RequestOptions, place?: LanePlace): Promise<unknown> => {
+  async (json: TransactionJson, options: RequestOptions, place?: StrandPlace): Promise<unknown> => {
     try {
       return await send(port, json, { options, place });
     } catch (error) {
@@ -35,7 +35,7 @@ export const transactionSender =
 function send(
   port: TransactionPort,
   json: TransactionJson,
-  { options, place }: { readonly options: RequestOptions; readonly place: LanePlace | undefined },
+  { options, place }: { readonly options: RequestOptions; readonly place: StrandPlace | undefined },
 ): Promise<unknown> {
   const body = JSON.stringify(json);
   const readsOnly = hasOnlyReads(json);
@@ -65,7 +65,7 @@ function send(
   return place ? together.queueRead({ write, alone: query }, options, place) : query();
 }
 
-export const fitsInLane = (json: TransactionJson, { idempotencyKey }: RequestOptions): boolean =>
+export const fitsInStrand = (json: TransactionJson, { idempotencyKey }: RequestOptions): boolean =>
   idempotencyKey === undefined && isSmallTransaction(json, JSON.stringify(json));
 
 /** All keys, locks, queues and ranges of a transaction have one shard key, so the first name tells the shard. */

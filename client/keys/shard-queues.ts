@@ -2,7 +2,7 @@
  * One queue of calls for each shard, because a request concerns one shard, and a shard that is down must not delay others.
  *
  * Before its first answer the client does not know the shards, so calls go into a single queue. When the client has learned
- * another layout, the calls in the old queues move to the new ones, each lane in its order.
+ * another layout, the calls in the old queues move to the new ones, each strand in its order.
  */
 
 import { CallQueue, type Sender } from "./call-queue.ts";
@@ -50,9 +50,9 @@ export class ShardQueues<T, R> {
     return {
       layout,
       use: `queue ${made++}`,
-      call: (item, signal, lane) => {
+      call: (item, signal, strand) => {
         const shard = layout === null ? undefined : this.#sender.shardOf(item, layout);
-        return (queues[shard ?? 0] ??= this.#newQueue(layout, shard)).call(item, signal, lane);
+        return (queues[shard ?? 0] ??= this.#newQueue(layout, shard)).call(item, signal, strand);
       },
     };
   }
@@ -63,8 +63,8 @@ export class ShardQueues<T, R> {
     return new CallQueue({
       ...sender,
       together: (items) => (isOld() ? Promise.resolve(null) : sender.together(items, shard)),
-      alone: (item, signal, lane) =>
-        isOld() ? this.current.call(item, signal, lane) : sender.alone(item),
+      alone: (item, signal, strand) =>
+        isOld() ? this.current.call(item, signal, strand) : sender.alone(item),
     });
   }
 }

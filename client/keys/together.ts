@@ -67,15 +67,15 @@ export interface TogetherPort extends Pick<RequestPort, "layout"> {
 interface QueuedWrite {
   readonly write: SharedWrite;
   readonly alone: () => Promise<unknown>;
-  /** The call only reads. It waits in a lane for the writes before it. */
+  /** The call only reads. It waits in a strand for the writes before it. */
   readonly isRead?: boolean;
 }
 
-/** Calls with one lane in the same queues take effect in their order. */
-export interface LanePlace {
+/** Calls with one strand in the same queues take effect in their order. */
+export interface StrandPlace {
   readonly queues: WriteQueues;
-  readonly lane: string;
-  /** The `key` of all writes in the lane. */
+  readonly strand: string;
+  /** The `key` of all writes in the strand. */
   readonly key: string;
 }
 
@@ -108,7 +108,7 @@ export class Together {
       isWrite: true,
       timeoutMs: port.timeoutMs,
       sendsAtOnce: ({ write }) => !isPlainWrite(write),
-      isLaneRead: ({ isRead }) => isRead === true,
+      isStrandRead: ({ isRead }) => isRead === true,
       newRequest: () => this.#roomForWrites(),
       together: (queued, shard) =>
         this.#write(
@@ -157,15 +157,15 @@ export class Together {
   }
 
   /** Puts a write into its queue. Without a `place`, it may overtake other calls. */
-  queue<R>(queued: QueuedWrite, options: CallOptions, place: LanePlace | null): Promise<R> {
-    const { queues = this.writeQueues, lane = null } = place ?? {};
+  queue<R>(queued: QueuedWrite, options: CallOptions, place: StrandPlace | null): Promise<R> {
+    const { queues = this.writeQueues, strand = null } = place ?? {};
     if (sharesRevision in options)
       queued = { ...queued, write: { ...queued.write, sharesRevision: true } };
-    return queues.call(queued, options.signal, lane) as Promise<R>;
+    return queues.call(queued, options.signal, strand) as Promise<R>;
   }
 
-  /** Puts a read into a lane of writes. Its errors have no outcome. */
-  async queueRead<R>(queued: QueuedWrite, options: CallOptions, place: LanePlace): Promise<R> {
+  /** Puts a read into a strand of writes. Its errors have no outcome. */
+  async queueRead<R>(queued: QueuedWrite, options: CallOptions, place: StrandPlace): Promise<R> {
     try {
       return await this.queue({ ...queued, isRead: true }, options, place);
     } catch (error) {
@@ -198,7 +198,7 @@ export class Together {
     return write.sharesRevision !== true && !this.#port.sharedRevisions;
   }
 
-  /** Begins a request. A call follows an earlier one of its lane only if the cluster can keep their order. */
+  /** Begins a request. A call follows an earlier one of its strand only if the cluster can keep their order. */
   #roomForWrites(): (queued: QueuedWrite, isBehind: boolean) => boolean {
     const fits = roomForWrites();
     const keepsOrder = this.takesReads;

@@ -33,7 +33,7 @@ import { objectIn } from "../values/error.ts";
 export type CallType = (typeof callTypes)[number];
 const callTypes = ["alarm", "message", "outgoing", "deletion"] as const;
 
-export type CallLane = "due.call" | "due.send" | "failed";
+export type CallIndexName = "due.call" | "due.send" | "failed";
 
 export interface CallPlace {
   readonly kind: string;
@@ -140,12 +140,13 @@ export const recordKey = ({ kind, id, type, name }: CallPlace): string =>
 export const delayKey = ({ kind, id, type, name }: CallPlace): string =>
   `${recordPrefix(kind, id)}delay/${type}/${name}`;
 
-export const indexPrefix = (kind: string, lane: CallLane): string => `${callsPrefix(kind)}${lane}.`;
+export const indexPrefix = (kind: string, indexName: CallIndexName): string =>
+  `${callsPrefix(kind)}${indexName}.`;
 
 export function indexKey({ kind, id, type, name }: CallPlace, call: StoredCall): string {
-  const lane = call.isFailed ? "failed" : type === "outgoing" ? "due.send" : "due.call";
+  const indexName = call.isFailed ? "failed" : type === "outgoing" ? "due.send" : "due.call";
   const time = String(call.at).padStart(timeDigits, "0");
-  return `${indexPrefix(kind, lane)}${time}${braced(kind, id)}${type}/${name}`;
+  return `${indexPrefix(kind, indexName)}${time}${braced(kind, id)}${type}/${name}`;
 }
 
 // An id may contain braces on a keyspace without shards, but no slash.

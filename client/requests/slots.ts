@@ -18,18 +18,18 @@ const bytesMax = 8 << 20;
 
 export class Slots {
   readonly #requests: Pick<RequestLoop, "ask">;
-  readonly #reads: Lane;
+  readonly #reads: SlotQueue;
   /** Writes have slots of their own, because a slow disk delays only them. */
-  readonly #writes: Lane;
+  readonly #writes: SlotQueue;
   /** Calls of methods have slots of their own, because a service stores their changes with this client. */
-  readonly #methods: Lane;
+  readonly #methods: SlotQueue;
 
   /** `timeoutMs` is the time limit of a call. All waiting calls are rejected when `closing` aborts. */
   constructor(requests: Pick<RequestLoop, "ask">, timeoutMs: number, closing: AbortSignal) {
     this.#requests = requests;
-    this.#reads = new Lane(timeoutMs, closing);
-    this.#writes = new Lane(timeoutMs, closing);
-    this.#methods = new Lane(timeoutMs, closing);
+    this.#reads = new SlotQueue(timeoutMs, closing);
+    this.#writes = new SlotQueue(timeoutMs, closing);
+    this.#methods = new SlotQueue(timeoutMs, closing);
   }
 
   ask(call: Call): Promise<Reply> {
@@ -40,7 +40,7 @@ export class Slots {
   }
 }
 
-class Lane {
+class SlotQueue {
   /** Each call has the size of its body. */
   readonly #waiting: WaitingCalls<number>;
   #running = 0;

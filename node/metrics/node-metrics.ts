@@ -170,9 +170,12 @@ const certificateMetrics = ({
 ];
 
 function admissionMetrics(admission: Admission): Metric[] {
-  const { lanes } = admission;
+  const { classLimits } = admission;
   const each = (value: (of: AdmissionLimit) => number): Sample[] =>
-    Object.entries(lanes).map(([lane, of]) => ({ labels: { lane }, value: value(of) }));
+    Object.entries(classLimits).map(([requestClass, of]) => ({
+      labels: { lane: requestClass },
+      value: value(of),
+    }));
   return [
     gauge(
       "kv_admission_limit",
@@ -192,9 +195,10 @@ function admissionMetrics(admission: Admission): Metric[] {
     counter(
       "kv_admission_refused_total",
       "Requests rejected because the node was overloaded.",
-      (["read", "write"] as const).map((lane) => ({
-        labels: { lane },
-        value: lanes[lane].rejectedTotal + admission.rejectedInKeyspaces(lane),
+      (["read", "write"] as const).map((requestClass) => ({
+        labels: { lane: requestClass },
+        value:
+          classLimits[requestClass].rejectedTotal + admission.rejectedInKeyspaces(requestClass),
       })),
     ),
   ];

@@ -88,8 +88,8 @@ const bugs: readonly PlantedBug[] = [
     name: "puts of one key are in two requests at once",
     aim: "late-calls",
     file: "client/keys/together.ts",
-    find: "signal, lane) as Promise<R>;",
-    replace: "signal, lane && null) as Promise<R>;",
+    find: "signal, strand) as Promise<R>;",
+    replace: "signal, strand && null) as Promise<R>;",
   },
   {
     name: "a call waits for all its time on a dead connection",

@@ -64,6 +64,6 @@ export class CallCounts {
   }
 
   #of(kind: string): Counted {
-    return must(this.#byKind.get(kind), "each lane has a kind of the service");
+    return must(this.#byKind.get(kind), "each kind runner has a kind of the service");
   }
 }

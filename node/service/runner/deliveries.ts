@@ -1,6 +1,6 @@
 /**
  * Delivers the outgoing calls. A delivery to a shard that is down takes as long as the timeouts of the client, so
- * many of them would fill their lane. So after one has failed, that shard gets one delivery at a time until it answers.
+ * many of them would fill their kind runner. So after one has failed, that shard gets one delivery at a time until it answers.
  */
 
 import type { Client } from "../../../client/client.ts";

@@ -1,5 +1,5 @@
 /**
- * Says whether this node runs the due calls of a lane. The leader of the shard does. But the leader may be a plain node, or have
+ * Says whether this node runs the due calls of a kind runner. The leader of the shard does. But the leader may be a plain node, or have
  * older code. So if one call stays first and overdue for some seconds, another node *stands in*. The nodes wait for different
  * times, and a backlog that moves wakes none of them.
  *
@@ -15,7 +15,7 @@ const rankStepMs = 1_000;
 const remoteRank = 5;
 /** An election takes longer, so a call that was less late at the start of the duty has ended no other node. */
 const doubtedLateMs = 50;
-/** Maximum calls of a lane that have begun and not ended. */
+/** Maximum calls of a kind runner that have begun and not ended. */
 export const begunMax = 256;
 
 interface Takeover {

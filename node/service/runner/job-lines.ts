@@ -1,9 +1,9 @@
 /**
  * Lets the outgoing jobs of a line reach their queue in their order (`client/objects/outgoing-jobs.ts`). Only the write that adds
  * a job waits for the job before it. The other steps of their deliveries run concurrently. A write includes the jobs that
- * wait behind it, because one commit for each job would let a busy object fill the lane.
+ * wait behind it, because one commit for each job would let a busy object fill the kind runner.
  *
- * The records tell which job is the earlier one. If this node is not delivering that job, as after an outage, the lane retries both.
+ * The records tell which job is the earlier one. If this node is not delivering that job, as after an outage, the kind runner retries both.
  */
 
 import type { Client } from "../../../client/client.ts";

@@ -2,8 +2,8 @@
  * Runs the pending calls of objects when they are due: alarms, messages and deletions. `client/objects/call-rows.ts` has
  * their keys. Every process of a service has a runner.
  *
- *   shard-runner.ts  one *lane* for each kind and index of a shard, `due.call` and `due.send`, and the watch that wakes them
- *   lane.ts          walks through the index in the order of time, and sleeps until its first key is due
+ *   shard-runner.ts  one *kind runner* for each kind and index of a shard, `due.call` and `due.send`, and the watch that wakes them
+ *   kind-runner.ts   walks through the index in the order of time, and sleeps until its first key is due
  *   wrong-times.ts   corrects the times that a wrong clock has written
  *   duty.ts          says whether this node runs the due calls, or leaves them to another node
  *   call-tries.ts    tries one call, and stores its next try or its failure; a shard that is down delays no other one
@@ -15,10 +15,10 @@
  * transaction of its changes. So a runner that is wrong about the time or the leader costs work, but no call runs early or
  * counts twice. A runner stores nothing: after a crash, the index says what is left.
  *
- * A lane remembers one position, one time and the calls that it has begun. So neither its memory nor its idle work depends on the
+ * A kind runner remembers one position, one time and the calls that it has begun. So neither its memory nor its idle work depends on the
  * number of pending calls.
  *
- * The *tick* comes each second. It makes the lanes of new shards, and repairs what a timer cannot: a wall clock that has jumped, a
+ * The *tick* comes each second. It makes the kind runners of new shards, and repairs what a timer cannot: a wall clock that has jumped, a
  * watch that has ended, a read that has failed.
  */
 
@@ -29,7 +29,7 @@ import { CallCounts } from "./call-counts.ts";
 import { RunnerLog } from "./runner-log.ts";
 import { CallTries, type TriesOptions } from "./call-tries.ts";
 import { DeliveryPauses } from "./delivery-pauses.ts";
-import { tickMs } from "./lane.ts";
+import { tickMs } from "./kind-runner.ts";
 import type { RunnerShard } from "./runner-shard.ts";
 import { ShardRunner } from "./shard-runner.ts";
 

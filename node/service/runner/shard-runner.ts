@@ -1,30 +1,31 @@
-/** The lanes of one shard. They share one watcher, because the clients of the node need the others. */
+/** The kind runners of one shard. They share one watcher, because the clients of the node need the others. */
 
 import { callsPrefix, indexPrefix } from "../../../client/objects/call-rows.ts";
 import type { AnyKind } from "../../../client/objects/kind.ts";
 import type { Watcher } from "../../../server/replica/watch/watcher.ts";
 import type { Watches } from "../../../server/replica/watch/watches.ts";
 import { KindSearch } from "./kind-search.ts";
-import { IndexLane, type LaneOptions } from "./lane.ts";
+import { KindRunner, type KindRunnerOptions } from "./kind-runner.ts";
 import type { ReplicaView } from "./runner-shard.ts";
 import { UnservedCalls, unservedKinds, type UnservedOptions } from "./unserved-calls.ts";
 import { WrongTimes, type WrongTimesOptions } from "./wrong-times.ts";
 
-export interface ShardRunnerOptions extends Omit<LaneOptions, "name" | "kind">, WrongTimesOptions {
+export interface ShardRunnerOptions
+  extends Omit<KindRunnerOptions, "name" | "kind">, WrongTimesOptions {
   readonly kinds: readonly AnyKind[];
   readonly log: UnservedOptions["log"];
   readonly counts: UnservedOptions["counts"];
 }
 
 /** Matches the part of an index key before its time. */
-const laneForm = /^[^/]+\/\/\/due\.[a-z]+\./;
-/** Maximum number of kinds that get a lane because the search has found them. */
+const indexPrefixForm = /^[^/]+\/\/\/due\.[a-z]+\./;
+/** Maximum number of kinds that get a kind runner because the search has found them. */
 const foundKindsMax = 100;
 
 export class ShardRunner {
   readonly #options: ShardRunnerOptions;
   /** By the prefix of their index. */
-  readonly #lanes = new Map<string, IndexLane[]>();
+  readonly #kindRunners = new Map<string, KindRunner[]>();
   readonly #prefixes: readonly string[];
   readonly #wrongTimes: WrongTimes;
   readonly #search = new KindSearch();
@@ -38,7 +39,7 @@ export class ShardRunner {
     this.#prefixes = [...options.kinds.map(({ name }) => name), ...unserved].map(callsPrefix);
     for (const kind of options.kinds) {
       for (const name of ["due.call", "due.send"] as const) {
-        this.#addLane({ ...options, name, kind });
+        this.#addKindRunner({ ...options, name, kind });
       }
     }
     for (const name of unserved) this.#addUnserved(name);
@@ -49,15 +50,21 @@ export class ShardRunner {
     // Only a node with a replica looks at these calls.
     const shard = { ...options.shard, fetchKeys: null };
     const kind = { name, initial: {}, methods: {} };
-    this.#addLane({ ...options, name: "due.call", kind, shard, tries: new UnservedCalls(options) });
+    this.#addKindRunner({
+      ...options,
+      name: "due.call",
+      kind,
+      shard,
+      tries: new UnservedCalls(options),
+    });
   }
 
-  /** The lane of a kind that is found has no watch. It sees new calls when it returns to the start of its index. */
+  /** The kind runner of a kind that is found has no watch. It sees new calls when it returns to the start of its index. */
   #searchKinds(replica: ReplicaView): void {
     const { clock, log } = this.#options;
     try {
       for (const name of this.#search.step(replica, clock.monotonicMs())) {
-        if (this.#lanes.has(indexPrefix(name, "due.call"))) continue;
+        if (this.#kindRunners.has(indexPrefix(name, "due.call"))) continue;
         if (this.#foundCount++ < foundKindsMax) this.#addUnserved(name);
       }
     } catch (error) {
@@ -65,19 +72,19 @@ export class ShardRunner {
     }
   }
 
-  #addLane(options: LaneOptions): void {
-    const lane = new IndexLane(options);
+  #addKindRunner(options: KindRunnerOptions): void {
+    const kindRunner = new KindRunner(options);
     const ofDates =
-      options.name === "due.call" ? [new IndexLane({ ...options, isForDates: true })] : [];
-    this.#lanes.set(lane.prefix, [lane, ...ofDates]);
+      options.name === "due.call" ? [new KindRunner({ ...options, isForDates: true })] : [];
+    this.#kindRunners.set(kindRunner.prefix, [kindRunner, ...ofDates]);
   }
 
-  *#allLanes(): Generator<IndexLane> {
-    for (const lanes of this.#lanes.values()) yield* lanes;
+  *#allKindRunners(): Generator<KindRunner> {
+    for (const kindRunners of this.#kindRunners.values()) yield* kindRunners;
   }
 
   get isBusy(): boolean {
-    for (const { isBusy } of this.#allLanes()) if (isBusy) return true;
+    for (const { isBusy } of this.#allKindRunners()) if (isBusy) return true;
     return this.#wrongTimes.isBusy;
   }
 
@@ -85,14 +92,14 @@ export class ShardRunner {
     const replica = this.#options.shard.replica();
     const isWatched = this.#follow(replica?.watches ?? null);
     if (replica !== null) this.#searchKinds(replica);
-    for (const lane of this.#allLanes()) lane.tick(replica, isWatched);
+    for (const kindRunner of this.#allKindRunners()) kindRunner.tick(replica, isWatched);
     void this.#wrongTimes.correct();
   }
 
   stop(): void {
     this.#follow(null);
     this.#wrongTimes.forget();
-    for (const lane of this.#allLanes()) lane.stop();
+    for (const kindRunner of this.#allKindRunners()) kindRunner.stop();
   }
 
   /**
@@ -114,7 +121,8 @@ export class ShardRunner {
       const changes = batch.filter((event) => event.type !== "progress");
       for (const { type, key } of changes) {
         if (type !== "put") continue;
-        for (const lane of this.#lanes.get(laneForm.exec(key)?.[0] ?? "") ?? []) lane.written(key);
+        for (const kindRunner of this.#kindRunners.get(indexPrefixForm.exec(key)?.[0] ?? "") ?? [])
+          kindRunner.written(key);
       }
       if (changes.length > 0) this.#wrongTimes.check(changes);
       this.#listen(watcher);

@@ -31,7 +31,7 @@ export function unservedKinds(kinds: readonly AnyKind[]): string[] {
   return [...names].filter((name) => kindForm.test(name));
 }
 
-/** Takes the place of `CallTries` in the lane of one such kind. */
+/** Takes the place of `CallTries` in the kind runner of one such kind. */
 export class UnservedCalls {
   readonly #options: UnservedOptions;
   /** The first key of the index, and the monotonic time since which it has been that. */

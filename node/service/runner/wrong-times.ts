@@ -1,6 +1,6 @@
 /**
  * Corrects the times that a wall clock has put too far into the future. The index is sorted by the clock of the process that
- * has written a call. If that clock was an hour ahead, a lane would reach the call an hour late.
+ * has written a call. If that clock was an hour ahead, a kind runner would reach the call an hour late.
  *
  * Two kinds of calls are due without a look at any clock: a call whose delay key has expired, and a message without a delay.
  * If the time of such a call is still ahead, it becomes now. The leader does that at once, and other nodes with their next tick.

@@ -1,9 +1,9 @@
 /**
  * Rejects requests on data when the node is overloaded, and tells their clients when to retry.
  *
- *   1. `laneOf` selects a lane: reads and writes have limits of their own, because a slow disk delays only
- *      writes. Requests that keep the cluster and its clients alive have no lane and are always admitted.
- *   2. The lane's `AdmissionLimit` decides, as soon as the head of the request is there. Each keyspace has its own two
+ *   1. `requestClassOf` selects a *request class*: reads and writes have limits of their own, because a slow disk delays only
+ *      writes. Requests that keep the cluster and its clients alive have no class and are always admitted.
+ *   2. The `AdmissionLimit` of the class decides, as soon as the head of the request is there. Each keyspace has its own two
  *      limits, so an overloaded keyspace takes no places of the others.
  *   3. `RejectionPace` decides how long the client of a rejected request has to rest.
  */
@@ -15,7 +15,7 @@ import type { Failure } from "../../store/failure.ts";
 import { keyspacePathOf, plainTargetOf } from "../../store/format/keyspace-path.ts";
 import { problemAnswer } from "./problem.ts";
 
-export type Lane = "read" | "write";
+export type RequestClass = "read" | "write";
 
 const denoDataPath = /^(?:\/deno\/[^/]+)?\/v2\/(?:snapshot_read|atomic_write)$/;
 
@@ -44,10 +44,10 @@ export interface OverloadRejection {
 type Asked = { readonly method: string; readonly target: string };
 
 /**
- * The lane of a request, or null if it is always admitted. Health, status, metrics, members, leases, locks and
+ * The class of a request, or null if it is always admitted. Health, status, metrics, members, leases, locks and
  * watches must work under load, or the load would cost clients their leases. They have limits of their own.
  */
-export function laneOf({ method, target }: Asked, isData: boolean): Lane | null {
+export function requestClassOf({ method, target }: Asked, isData: boolean): RequestClass | null {
   // If a browser's preflight request is rejected, the page learns nothing, not even when to retry.
   if (!isData || method === "OPTIONS") return null;
   if (target.includes("?") && waits.test(target)) return null;
@@ -58,14 +58,14 @@ export function laneOf({ method, target }: Asked, isData: boolean): Lane | null 
  * Whether the delay of a request says how long the queue is. Local reads do not wait in the queue, and
  * listings are slow without one, so reads with parameters are not measured. A large response may have waited for memory.
  */
-function isMeasured({ target }: Asked, { lane, status, isLarge }: EndedRequest): boolean {
+function isMeasured({ target }: Asked, { requestClass, status, isLarge }: EndedRequest): boolean {
   if (isLarge) return false;
-  if (lane === "write") return status < 300;
+  if (requestClass === "write") return status < 300;
   return (status < 400 || status === 404) && !target.includes("?");
 }
 
 interface EndedRequest {
-  readonly lane: Lane;
+  readonly requestClass: RequestClass;
   readonly status: number;
   /** Its response is not small. */
   readonly isLarge: boolean;
@@ -79,23 +79,23 @@ interface DataPaths {
   resourceOf(target: string): { readonly isData: boolean };
 }
 
-export type Lanes = Readonly<Record<Lane, AdmissionLimit>>;
+export type ClassLimits = Readonly<Record<RequestClass, AdmissionLimit>>;
 
 /**
  * Returns the id of the keyspace with this name. Null if there is none, or if the client has no access. Such requests share
- * their lanes, so a client can neither make lanes nor learn a name from a rejection.
+ * their limits, so a client can neither make limits nor learn a name from a rejection.
  */
-export type KeyspaceOfLanes = (name: string, head: RequestHead) => number | null;
+export type KeyspaceOfLimits = (name: string, head: RequestHead) => number | null;
 
-/** Maximum number of keyspaces with lanes. A further one replaces the keyspace that got its lanes first. */
-export const keyspaceLanesMax = 4_096;
+/** Maximum number of keyspaces with limits. A further one replaces the keyspace that got its limits first. */
+export const limitedKeyspacesMax = 4_096;
 
 export class Admission {
   readonly #limits: AdmissionLimits;
-  readonly #lanes: Lanes;
-  readonly #ofKeyspaces = new Map<number | null, Lanes>();
-  readonly #keyspaceOf: KeyspaceOfLanes;
-  /** The rejections of lanes that were replaced. */
+  readonly #classLimits: ClassLimits;
+  readonly #ofKeyspaces = new Map<number | null, ClassLimits>();
+  readonly #keyspaceOf: KeyspaceOfLimits;
+  /** The rejections of limits that were replaced. */
   readonly #rejectedBefore = { read: 0, write: 0 };
   readonly #pace: RejectionPace;
   /** Made once for each number of seconds, because an overloaded node must reject cheaply. */
@@ -107,61 +107,68 @@ export class Admission {
     limits: AdmissionLimits,
     nowMs: number,
     paths: DataPaths,
-    keyspaceOf: KeyspaceOfLanes = () => null,
+    keyspaceOf: KeyspaceOfLimits = () => null,
   ) {
     this.#limits = limits;
     this.#paths = paths;
     this.#keyspaceOf = keyspaceOf;
-    this.#lanes = newLanes(limits, nowMs);
+    this.#classLimits = newClassLimits(limits, nowMs);
     this.#pace = new RejectionPace(nowMs);
   }
 
-  /** The lanes of `default`. */
-  get lanes(): Lanes {
-    return this.#lanes;
+  /** The limits of `default`. */
+  get classLimits(): ClassLimits {
+    return this.#classLimits;
   }
 
   /** The number of rejected requests for other keyspaces than `default`. */
-  rejectedInKeyspaces(lane: Lane): number {
+  rejectedInKeyspaces(requestClass: RequestClass): number {
     const all = [...this.#ofKeyspaces.values()];
-    return all.reduce((sum, lanes) => sum + lanes[lane].rejectedTotal, this.#rejectedBefore[lane]);
+    return all.reduce(
+      (sum, classLimits) => sum + classLimits[requestClass].rejectedTotal,
+      this.#rejectedBefore[requestClass],
+    );
   }
 
-  laneOf(asked: Asked): Lane | null {
-    return laneOf(asked, this.#paths.resourceOf(asked.target).isData);
+  requestClassOf(asked: Asked): RequestClass | null {
+    return requestClassOf(asked, this.#paths.resourceOf(asked.target).isData);
   }
 
   /** The limit that a request counts against. It follows from the head alone, before the body arrives. */
-  limitOf(lane: Lane, head: Asked & RequestHead, clock: { nowMs(): number }): AdmissionLimit {
+  limitOf(
+    requestClass: RequestClass,
+    head: Asked & RequestHead,
+    clock: { nowMs(): number },
+  ): AdmissionLimit {
     const name = keyspacePathOf(head.target)?.name ?? defaultKeyspace;
-    if (name === defaultKeyspace) return this.#lanes[lane];
+    if (name === defaultKeyspace) return this.#classLimits[requestClass];
     const id = this.#keyspaceOf(name, head);
-    return (this.#ofKeyspaces.get(id) ?? this.#addLanes(id, clock.nowMs()))[lane];
+    return (this.#ofKeyspaces.get(id) ?? this.#addClassLimits(id, clock.nowMs()))[requestClass];
   }
 
-  #addLanes(id: number | null, nowMs: number): Lanes {
+  #addClassLimits(id: number | null, nowMs: number): ClassLimits {
     for (const [oldest, { read, write }] of this.#ofKeyspaces) {
-      if (this.#ofKeyspaces.size < keyspaceLanesMax) break;
+      if (this.#ofKeyspaces.size < limitedKeyspacesMax) break;
       this.#ofKeyspaces.delete(oldest);
       this.#rejectedBefore.read += read.rejectedTotal;
       this.#rejectedBefore.write += write.rejectedTotal;
     }
-    const lanes = newLanes(this.#limits, nowMs);
-    this.#ofKeyspaces.set(id, lanes);
-    return lanes;
+    const classLimits = newClassLimits(this.#limits, nowMs);
+    this.#ofKeyspaces.set(id, classLimits);
+    return classLimits;
   }
 
-  rejection(lane: Lane, { target }: Asked, nowMs: number): OverloadRejection {
+  rejection(requestClass: RequestClass, { target }: Asked, nowMs: number): OverloadRejection {
     const untilMs = this.#pace.rejected(nowMs);
     const seconds = Math.max(1, Math.ceil((untilMs - nowMs) / 1_000));
     // The clients of Deno KV repeat a request after 503, and fail after 429.
     const status = denoDataPath.test(plainTargetOf(target)) ? 503 : 429;
-    const kind = `${lane} ${status} ${seconds}`;
+    const kind = `${requestClass} ${status} ${seconds}`;
     let answer = this.#answers.get(kind);
     if (answer === undefined) {
       answer = problemAnswer(
         { ...failure, retryAfterSeconds: seconds },
-        { write: lane === "write", status },
+        { write: requestClass === "write", status },
       );
       this.#answers.set(kind, answer);
     }
@@ -176,7 +183,7 @@ export class Admission {
   }
 }
 
-const newLanes = (limits: AdmissionLimits, nowMs: number): Lanes => ({
+const newClassLimits = (limits: AdmissionLimits, nowMs: number): ClassLimits => ({
   read: new AdmissionLimit(limits, nowMs),
   write: new AdmissionLimit(limits, nowMs),
 });

@@ -9,7 +9,7 @@
  *                        +---------------------------------------------+
  *                          malformed, late, or rejected for overload
  *
- * A request holds memory for its body, a place in its lane (`admission.ts`), the source of a streamed answer, and a part
+ * A request holds memory for its body, a place in its request class (`admission.ts`), the source of a streamed answer, and a part
  * of the budget of responses. It returns each of them once, however it ends. A request that the routes execute holds them
  * until the routes have answered, even if its client has left.
  *
@@ -19,7 +19,7 @@
 
 import { Buffer } from "node:buffer";
 import { isBytes } from "../../../client/wire/realms.ts";
-import type { Admission, Lane } from "./admission.ts";
+import type { Admission, RequestClass } from "./admission.ts";
 import type { AdmissionLimit } from "./admission-limit.ts";
 import {
   isEncoded,
@@ -142,12 +142,12 @@ export class HttpRequest implements Requester, RestingClient {
   /** Set if the request was rejected for overload, and its channel has to rest after the answer. */
   rest: Rest | null = null;
   #phase: Phase = "new";
-  /** The lane of the request, and the limit that it counts against. Both are null if it is always admitted. */
-  #lane: Lane | null = null;
+  /** The class of the request, and the limit that it counts against. Both are null if it is always admitted. */
+  #requestClass: RequestClass | null = null;
   #limit: AdmissionLimit | null = null;
   /** The node is overloaded and rejects the request. Its body is read only to find the next request. */
   #isShed = false;
-  /** The request counts as in flight in its lane. */
+  /** The request counts as in flight in its class. */
   #isInFlight = false;
   #reader: BodyReader | null = null;
   #writer: BodyWriter | null = null;
@@ -200,8 +200,9 @@ export class HttpRequest implements Requester, RestingClient {
       const head = this.#knownHead;
       const { admission } = this.#services;
       if (admission !== null) {
-        this.#lane = admission.laneOf(head);
-        this.#limit = this.#lane && admission.limitOf(this.#lane, head, this.#services);
+        this.#requestClass = admission.requestClassOf(head);
+        this.#limit =
+          this.#requestClass && admission.limitOf(this.#requestClass, head, this.#services);
         this.#isShed = this.#limit !== null && this.#limit.rejects();
       }
       if (head.body === 0) return this.#execute(emptyBody);
@@ -332,8 +333,12 @@ export class HttpRequest implements Requester, RestingClient {
   #rejection(): { readonly answer: HttpAnswer; readonly untilMs: number } {
     const services = this.#services;
     const admission = must(services.admission, "admission has rejected the request");
-    const lane = must(this.#lane, "a lane has rejected the request");
-    const { answer, untilMs } = admission.rejection(lane, this.#knownHead, services.nowMs());
+    const requestClass = must(this.#requestClass, "a rejected request has a class");
+    const { answer, untilMs } = admission.rejection(
+      requestClass,
+      this.#knownHead,
+      services.nowMs(),
+    );
     return { answer: services.readable(this.#knownHead, answer), untilMs };
   }
 
@@ -406,15 +411,15 @@ export class HttpRequest implements Requester, RestingClient {
     this.#hold.set(bytes);
   }
 
-  /** Returns the memory of the body, and the place in the lane. */
+  /** Returns the memory of the body, and the place in the class. */
   #settle(status: number, isLarge = false, endedMs?: number): void {
     this.#release(0);
-    const lane = this.#lane;
-    if (!this.#isInFlight || lane === null || this.#limit === null) return;
+    const requestClass = this.#requestClass;
+    if (!this.#isInFlight || requestClass === null || this.#limit === null) return;
     this.#isInFlight = false;
     const nowMs = endedMs ?? this.#services.nowMs();
     const ms = nowMs - this.receivedMs;
-    const ended = { lane, status, isLarge, nowMs, ms };
+    const ended = { requestClass, status, isLarge, nowMs, ms };
     this.#services.admission?.ended(this.#limit, this.#knownHead, ended);
   }
 

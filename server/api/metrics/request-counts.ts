@@ -4,7 +4,7 @@
  */
 
 import type { Routes } from "../operations/routes.ts";
-import { laneOf } from "../http/admission.ts";
+import { requestClassOf } from "../http/admission.ts";
 import { bucketBounds, Histogram, type DataRequests } from "../../base/histogram.ts";
 import { histogramSamples, type Sample } from "./metrics.ts";
 
@@ -44,9 +44,9 @@ export class RequestCounts {
     const label = (methods.indexOf(asked.method) + 1) * statusEnd + status;
     route.counts.set(label, (route.counts.get(label) ?? 0) + 1);
     route.durations.add(ms);
-    const lane = laneOf(asked, isData);
-    if (lane === null) return;
-    this.#data[lane]++;
+    const requestClass = requestClassOf(asked, isData);
+    if (requestClass === null) return;
+    this.#data[requestClass]++;
     if (status >= 500) this.#data.failed++;
     this.#dataDurations.add(ms);
   }

@@ -3,7 +3,7 @@
  *
  *     operation({ route, path, query, body, answer, run, command })
  *        │
- *        ├── routes.ts            finds the operation of a request; also `Allow`, the metric label, the body limit, the lane
+ *        ├── routes.ts            finds the operation of a request; also `Allow`, the metric label, the body limit, the request class
  *        ├── dispatcher.ts        checks the token and the origin, and calls the operation
  *        ├── undeclared-parts.ts  rejects the parameters, headers and bodies that the operation would drop
  *        ├── input.ts             checks the path, the query and the body by their fields (`store/field.ts`)

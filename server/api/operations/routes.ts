@@ -125,7 +125,7 @@ export class Routes {
     keyspace: new Map<Resource, Resource>(),
     shard: new Map<Resource, Resource>(),
   };
-  /** The server asks for the lane, the body limit and the operation of a request in a row. */
+  /** The server asks for the request class, the body limit and the operation of a request in a row. */
   #lastTarget = "";
   #last = otherwise;
   /** The resource of all plain keys. */

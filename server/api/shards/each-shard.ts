@@ -46,13 +46,13 @@ export async function onEachShard(
   run: (shard: number) => Promise<Failure | null>,
 ): Promise<Failure | null> {
   const [left, failures] = [[...numbers], [] as Failure[]];
-  const lane = async (): Promise<void> => {
+  const runRemaining = async (): Promise<void> => {
     while (left.length > 0 && failures.length === 0) {
       const failure = await run(left.shift() as number);
       if (failure !== null) failures.push(failure);
     }
   };
-  await Promise.all(Array.from({ length: shardsAskedMax }, lane));
+  await Promise.all(Array.from({ length: shardsAskedMax }, runRemaining));
   return failures[0] ?? null;
 }
 

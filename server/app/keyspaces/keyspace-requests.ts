@@ -27,7 +27,7 @@ import { shardOfKey } from "../../../client/wire/shard-key.ts";
 import type { OwnShard } from "../key-shortcut.ts";
 import { passedGate } from "../../api/access/gate.ts";
 import { KeyspaceGate } from "../../api/access/keyspace-gate.ts";
-import { laneOf } from "../../api/http/admission.ts";
+import { requestClassOf } from "../../api/http/admission.ts";
 import { isWrite } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { HttpDispatcher } from "../../api/operations/dispatcher.ts";
@@ -446,7 +446,7 @@ export class KeyspaceRequests {
       const head = { method: call.head.method, target: prefix + call.target };
       const client = { address: call.requester.address ?? null, isTrusted };
       const relayed = { group, ...head, ...client, headers: [...headers, ...more], body };
-      const isShort = laneOf(relayed, resource.isData) !== null;
+      const isShort = requestClassOf(relayed, resource.isData) !== null;
       const signal = isShort ? this.#signalOfShort(call) : call.requester.disconnectSignal();
       return this.relay.send(to, relayed, signal);
     };
@@ -466,7 +466,7 @@ export class KeyspaceRequests {
     const address = requester.address ?? null;
     const relayed = { group, method, target, address, isTrusted, ...relayedContentOf(call) };
     // A short request is answered even if its client has closed its direction of the connection.
-    const isShort = laneOf(relayed, resource.isData) !== null;
+    const isShort = requestClassOf(relayed, resource.isData) !== null;
     const signal = isShort ? this.#signalOfShort(call) : requester.disconnectSignal();
     const shard = (): Shard | null => {
       const now = catalog.table.shard(group);

@@ -15,7 +15,7 @@ import { emptyFrame, FrameAssembler } from "./frame.ts";
 import { DialerHandshake, type HandshakeOptions, type HandshakeStep } from "./handshake.ts";
 import { nonceBytes } from "./handshake-bytes.ts";
 import type { PeerIdentity } from "../../protocol/peer-identity.ts";
-import type { LaneName } from "./fair-lanes.ts";
+import type { SubqueueName } from "./fair-subqueues.ts";
 import type { FramePieces } from "./frame-queue.ts";
 import { Outbox } from "./outbox.ts";
 import type { Clock, Random, Timer } from "../../ports.ts";
@@ -128,9 +128,9 @@ export class Outbound {
   }
 
   /** Queues a frame. Returns false if the peer is not connected or the outbox is full. */
-  send(frame: FramePieces, lane: LaneName): boolean {
+  send(frame: FramePieces, subqueue: SubqueueName): boolean {
     if (this.#state.kind !== "connected") return false;
-    const isTaken = this.#outbox.add(frame, lane);
+    const isTaken = this.#outbox.add(frame, subqueue);
     if (!isTaken) this.#dropped++;
     return isTaken;
   }

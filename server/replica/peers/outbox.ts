@@ -1,40 +1,40 @@
 /**
  * The frames that wait for one peer. Their number and their bytes are limited.
  *
- * Frames wait in *lanes*, and keep their order within a lane. Group 0 has a lane with limits of its own, and comes first.
- * Each shard has a lane, and the relay has two; these share their room and take turns (`fair-lanes.ts`). If group 0 is busy,
+ * Frames wait in *subqueues*, and keep their order within a subqueue. Group 0 has a subqueue with limits of its own, and comes first.
+ * Each shard has a subqueue, and the relay has two; these share their room and take turns (`fair-subqueues.ts`). If group 0 is busy,
  * it gets half of the connection, because the heartbeats of shards must not wait for ever.
  *
- * One lane fills at most half of the shared room. Shards that send right after each other share a write.
+ * One subqueue fills at most half of the shared room. Shards that send right after each other share a write.
  */
 
-import { FairLanes, type LaneName } from "./fair-lanes.ts";
+import { FairSubqueues, type SubqueueName } from "./fair-subqueues.ts";
 import { FrameQueue, frameBytesOf, type FramePieces } from "./frame-queue.ts";
 
 export interface OutboxLimits {
   /** Maximum frames of group 0. */
   readonly framesMax: number;
-  /** Maximum bytes of group 0. The other lanes together have about as much. */
+  /** Maximum bytes of group 0. The other subqueues together have about as much. */
   readonly bytesMax: number;
 }
 
 /** A tail of at least this many bytes is not copied, because a second write costs less. */
 const wholeBytesMin = 32 << 10;
-/** Group 0 may be this many bytes ahead of other lanes that wait. */
+/** Group 0 may be this many bytes ahead of other subqueues that wait. */
 const leadBytesMax = 1 << 20;
 
 export class Outbox {
   readonly #limits: OutboxLimits;
   #first = new FrameQueue();
-  #others: FairLanes;
-  /** The bytes that group 0 has sent while other lanes waited, less those that they have sent since. */
+  #others: FairSubqueues;
+  /** The bytes that group 0 has sent while other subqueues waited, less those that they have sent since. */
   #leadBytes = 0;
   /** The large tail of a frame whose other pieces were taken. It is next. */
   #rest: Uint8Array | null = null;
 
   constructor(limits: OutboxLimits) {
     this.#limits = limits;
-    this.#others = new FairLanes(limits.bytesMax);
+    this.#others = new FairSubqueues(limits.bytesMax);
   }
 
   get count(): number {
@@ -45,9 +45,9 @@ export class Outbox {
     return this.#first.bytes + this.#others.bytes + (this.#rest?.byteLength ?? 0);
   }
 
-  /** Returns false, and drops the frame, if its lane is full. */
-  add(frame: FramePieces, lane: LaneName = 0): boolean {
-    if (lane !== 0) return this.#others.add(frame, lane);
+  /** Returns false, and drops the frame, if its subqueue is full. */
+  add(frame: FramePieces, subqueue: SubqueueName = 0): boolean {
+    if (subqueue !== 0) return this.#others.add(frame, subqueue);
     const { framesMax, bytesMax } = this.#limits;
     if (this.count - this.#others.count >= framesMax) return false;
     if (this.bytes - this.#others.bytes + frameBytesOf(frame) > bytesMax) return false;
@@ -85,12 +85,12 @@ export class Outbox {
 
   clear(): void {
     this.#first = new FrameQueue();
-    this.#others = new FairLanes(this.#limits.bytesMax);
+    this.#others = new FairSubqueues(this.#limits.bytesMax);
     this.#leadBytes = 0;
     this.#rest = null;
   }
 
-  #nextSource(): FrameQueue | FairLanes {
+  #nextSource(): FrameQueue | FairSubqueues {
     if (this.#others.count === 0) return this.#first;
     return this.#first.count > 0 && this.#leadBytes < leadBytesMax ? this.#first : this.#others;
   }

@@ -6,7 +6,7 @@
 
 import type { PeerIdentity } from "../../protocol/peer-identity.ts";
 import { type OutboundEvents, Outbound, type OutboundOptions } from "./outbound.ts";
-import type { LaneName } from "./fair-lanes.ts";
+import type { SubqueueName } from "./fair-subqueues.ts";
 import type { DialFailure } from "./dial-failure.ts";
 import type { FramePieces } from "./frame-queue.ts";
 import type { Timer } from "../../ports.ts";
@@ -71,8 +71,8 @@ export class PeerLink {
     return this.#outbounds.reduce((sum, { dropped }) => sum + dropped, 0);
   }
 
-  send(frame: FramePieces, lane: LaneName): boolean {
-    return this.#current?.send(frame, lane) ?? false;
+  send(frame: FramePieces, subqueue: SubqueueName): boolean {
+    return this.#current?.send(frame, subqueue) ?? false;
   }
 
   flush(): void {

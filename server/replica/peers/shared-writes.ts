@@ -5,7 +5,7 @@
  */
 
 import type { Clock } from "../../ports.ts";
-import type { LaneName } from "./fair-lanes.ts";
+import type { SubqueueName } from "./fair-subqueues.ts";
 
 /** Flushes within this time count as one burst. The clock is cheaper than a callback at the end of each turn. */
 const burstMs = 1;
@@ -26,8 +26,8 @@ export class SharedWrites {
     this.#write = write;
   }
 
-  queued(lane: LaneName): void {
-    if (this.#queuedBy !== 0) this.#queuedBy = typeof lane === "number" ? lane : 0;
+  queued(subqueue: SubqueueName): void {
+    if (this.#queuedBy !== 0) this.#queuedBy = typeof subqueue === "number" ? subqueue : 0;
   }
 
   flush(): void {

@@ -17,7 +17,7 @@
  * Delivery is best effort: if the queue is full or the connection breaks, messages are lost. Raft sends them again.
  */
 
-import { relayLaneOf } from "./fair-lanes.ts";
+import { relaySubqueueOf } from "./fair-subqueues.ts";
 import { frameHeader, payloadBytesMax, routeBytes, shardFrameHeader } from "./frame.ts";
 import { equal, nonceBytes } from "./handshake-bytes.ts";
 import { createCertificate, derOf } from "../../socket/certificates/certificate.ts";
@@ -209,9 +209,10 @@ export class PeerTransport implements SharedNetwork {
       return false;
     }
     const header = route === null ? frameHeader(head, tail) : shardFrameHeader(route, head, tail);
-    const lane = message.type === "relay" ? relayLaneOf(message.content) : (route?.group ?? 0);
-    this.#writes.queued(lane);
-    return link.send([header, head, tail], lane);
+    const subqueue =
+      message.type === "relay" ? relaySubqueueOf(message.content) : (route?.group ?? 0);
+    this.#writes.queued(subqueue);
+    return link.send([header, head, tail], subqueue);
   }
 
   flush(): void {

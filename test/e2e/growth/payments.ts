@@ -56,11 +56,11 @@ export class Payments {
   /** Waits until no call is pending, and compares each account. */
   async assertIn({ kv, mail }: Access): Promise<void> {
     // A message may move to a shard that was counted already, but only while its record is at the sender.
-    for (const lane of ["due.send", "due.call"])
+    for (const indexName of ["due.send", "due.call"])
       await until(
-        `${lane} is empty`,
+        `${indexName} is empty`,
         settleMs,
-        async () => (await kv.count({ prefix: prefix + lane })) === 0,
+        async () => (await kv.count({ prefix: prefix + indexName })) === 0,
       );
     await inParallel(ids, async (id) => {
       const sent = this.#all.filter(({ from }) => from === id).map(({ cents }) => cents);

@@ -104,7 +104,7 @@ scenario("a standby runs alarms only after its promotion", async (scope) => {
     service.kv.get("bell/a", { level: "local" }),
   );
   await throughout(1_100, async () => {
-    assert.match(await metricsOf(service), /^kv_watchers 0$/m, "the runner has no lane");
+    assert.match(await metricsOf(service), /^kv_watchers 0$/m, "no kind runner is started");
   });
   await source.service.stop();
   await service.kv.request({ method: "POST", path: "/v1/standby/promote?force" });

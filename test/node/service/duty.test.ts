@@ -1,4 +1,4 @@
-/** Which node runs the due calls of a lane. */
+/** Which node runs the due calls of a kind runner. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";

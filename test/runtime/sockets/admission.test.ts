@@ -4,7 +4,7 @@ import { routes } from "../../../server/app/app.ts";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { systemClock } from "../../../node/process/system.ts";
-import { Admission, type Lane } from "../../../server/api/http/admission.ts";
+import { Admission, type RequestClass } from "../../../server/api/http/admission.ts";
 import { admissionLimits } from "../../../server/api/http/admission-limit.ts";
 import { listen } from "../../../server/api/http/server.ts";
 import { stopTime } from "../../fake-time.ts";
@@ -18,8 +18,12 @@ import {
 } from "../../server/raw-http.ts";
 import { untilHolds } from "../../server/until-holds.ts";
 
-/** As if a queue had stood for long enough in this lane: it takes no more than the least. */
-function overloaded(admission: Admission, lane: Lane, limit = admission.lanes[lane]): () => void {
+/** As if a queue had stood for long enough in this class: it takes no more than the least. */
+function overloaded(
+  admission: Admission,
+  requestClass: RequestClass,
+  limit = admission.classLimits[requestClass],
+): () => void {
   const beganMs = systemClock.monotonicMs();
   const { admissionInFlightMin, admissionIntervalMs } = admissionLimits;
   for (let i = 0; i < 100; i++) limit.began();
@@ -41,12 +45,20 @@ interface Scene {
   readonly relieve: () => void;
 }
 
-async function scene(run: (scene: Scene) => Promise<void>, lane: Lane = "write"): Promise<void> {
+async function scene(
+  run: (scene: Scene) => Promise<void>,
+  requestClass: RequestClass = "write",
+): Promise<void> {
   const store = new TestStore();
   const admission = new Admission(admissionLimits, systemClock.monotonicMs(), routes);
   const listener = await listen(listenOptions(store, { admission }));
   try {
-    await run({ store, port: listener.port, admission, relieve: overloaded(admission, lane) });
+    await run({
+      store,
+      port: listener.port,
+      admission,
+      relieve: overloaded(admission, requestClass),
+    });
   } finally {
     await listener.close(0);
   }
@@ -57,7 +69,7 @@ const put = "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\n";
 const statuses = ({ received }: RawConnection): number[] =>
   [...received.matchAll(/HTTP\/1\.1 (\d+)/g)].map(([, status]) => Number(status));
 
-const lanes = new Admission(admissionLimits, 0, routes);
+const classifier = new Admission(admissionLimits, 0, routes);
 
 test("a refusal says when to come again and that nothing was done", () =>
   scene(async ({ port, store }) => {
@@ -79,7 +91,7 @@ test("the clients of Deno KV are refused with 503, which they repeat", async () 
   await scene(refused("snapshot_read"), "read");
 });
 
-test("only requests on data are refused, and only in the lane that is full", () =>
+test("only requests on data are refused, and only in the class that is full", () =>
   scene(async ({ port }) => {
     for (const path of ["/v1/kv/k", "/livez", "/readyz", "/metrics", "/v1/status", "/version"]) {
       assert.is.not(statusOfText(await exchange(port, requestText("GET", path))), 429, path);
@@ -90,7 +102,7 @@ test("only requests on data are refused, and only in the lane that is full", () 
     assert.is(statusOfText(await exchange(port, requestText("POST", "/v1/txn"))), 429);
   }));
 
-test("a full lane of reads refuses reads", () =>
+test("if the class of reads is full, reads are refused", () =>
   scene(async ({ port }) => {
     assert.is(statusOfText(await exchange(port, requestText("GET", "/v1/kv/k"))), 429);
     assert.is(statusOfText(await exchange(port, requestText("GET", "/v1/kv?prefix=a"))), 429);
@@ -100,12 +112,12 @@ test("a full lane of reads refuses reads", () =>
 test("whoever waits by his own wish, holds a session or watches is always let in", () => {
   const free = ["/v1/kv/k?wait=30s", "/v1/kv/k?a=b&min_revision=7", "/v1/leases/7/keepalive"];
   for (const target of [...free, "/v1/watch", "/v1/locks/a", "/v1/members", "/v1/backup"]) {
-    assert.is(lanes.laneOf({ method: "GET", target }), null, target);
+    assert.is(classifier.requestClassOf({ method: "GET", target }), null, target);
   }
-  assert.is(lanes.laneOf({ method: "HEAD", target: "/v1/kv/k?level=local" }), "read");
-  assert.is(lanes.laneOf({ method: "POST", target: "/v1/txn" }), "write");
-  assert.is(lanes.laneOf({ method: "POST", target: "/v1/batch" }), "write");
-  assert.is(lanes.laneOf({ method: "POST", target: "/v1/batch/read" }), "read");
+  assert.is(classifier.requestClassOf({ method: "HEAD", target: "/v1/kv/k?level=local" }), "read");
+  assert.is(classifier.requestClassOf({ method: "POST", target: "/v1/txn" }), "write");
+  assert.is(classifier.requestClassOf({ method: "POST", target: "/v1/batch" }), "write");
+  assert.is(classifier.requestClassOf({ method: "POST", target: "/v1/batch/read" }), "read");
 });
 
 const friend = "Origin: https://friend.example\r\n";
@@ -175,7 +187,7 @@ test("those who come again at once are heard one after the other, and all of the
     const answers = (): number => all.reduce((sum, each) => sum + statuses(each).length, 0);
     await untilHolds("all were refused twice", () => answers() === 100);
     assert.ok(performance.now() - began > 300, "a hundred in a second");
-    assert.is(admission.lanes.write.rejectedTotal, 100);
+    assert.is(admission.classLimits.write.rejectedTotal, 100);
     relieve();
     for (const connection of all) connection.send(`${put}Content-Length: 1\r\n\r\nv`);
     await untilHolds("all were served", () => answers() === 150);
@@ -247,11 +259,11 @@ test("a connection that is cut while it is answered leaves its place", async () 
   store.get = (key) => held.promise.then(() => get(key));
   const listener = await listen(listenOptions(store, { admission }));
   const connection = new RawConnection(listener.port).send(requestText("GET", "/v1/kv/k"));
-  await untilHolds("it is with the store", () => admission.lanes.read.inFlight === 1);
+  await untilHolds("it is with the store", () => admission.classLimits.read.inFlight === 1);
   await listener.close(0);
-  assert.is(admission.lanes.read.inFlight, 1);
+  assert.is(admission.classLimits.read.inFlight, 1);
   held.resolve();
-  await untilHolds("its place is free", () => admission.lanes.read.inFlight === 0);
+  await untilHolds("its place is free", () => admission.classLimits.read.inFlight === 0);
   connection.close();
 });
 

@@ -28,7 +28,7 @@ test("groups with equal indexes and terms each get their own entries, with their
   ]);
 });
 
-test("a shard that fills its lane keeps no other group from a peer that does not read", async () => {
+test("a shard that fills its subqueue keeps no other group from a peer that does not read", async () => {
   const deaf = await DeafPeer.open(2);
   const one = await station(1);
   const { transport } = one;

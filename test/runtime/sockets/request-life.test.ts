@@ -47,7 +47,7 @@ async function start(protocol: Protocol, more: Partial<ListenOptions> = {}) {
     opened.push(request);
     return request;
   };
-  const { read, write } = admission.lanes;
+  const { read, write } = admission.classLimits;
   const held = (): number =>
     listener.openRequests + listener.bodyBytes + read.inFlight + write.inFlight;
   return {

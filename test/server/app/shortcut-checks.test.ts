@@ -58,7 +58,7 @@ for (const method of ["GET", "PUT"] as const) {
   test(`the next ${method} is rejected by an overloaded node`, async () => {
     const { admission, ask, store } = await connected(method);
     const { writes } = store;
-    admission.lanes[method === "GET" ? "read" : "write"].rejects = () => true;
+    admission.classLimits[method === "GET" ? "read" : "write"].rejects = () => true;
     assert.equal([statusOfText(await ask()), store.writes], [429, writes]);
   });
 

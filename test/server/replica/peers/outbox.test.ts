@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { LaneName } from "../../../../server/replica/peers/fair-lanes.ts";
+import type { SubqueueName } from "../../../../server/replica/peers/fair-subqueues.ts";
 import type { FramePieces } from "../../../../server/replica/peers/frame-queue.ts";
 import { Outbox } from "../../../../server/replica/peers/outbox.ts";
 import { Random } from "../../../raft/random.ts";
@@ -68,51 +68,52 @@ const limits = { framesMax: 4_096, bytesMax: 32 << 20 };
 const relayMark = 255;
 const zeros = new Uint8Array(8 << 20);
 
-/** A frame whose first byte names its lane, and whose second is `mark`. */
-const frameFor = (lane: LaneName, bytes: number, mark = 0): FramePieces => [
-  Uint8Array.of(typeof lane === "number" ? lane : relayMark, mark),
+/** A frame whose first byte names its subqueue, and whose second is `mark`. */
+const frameFor = (subqueue: SubqueueName, bytes: number, mark = 0): FramePieces => [
+  Uint8Array.of(typeof subqueue === "number" ? subqueue : relayMark, mark),
   zeros.subarray(0, 0),
   zeros.subarray(0, bytes - 2),
 ];
 
-/** Adds frames until the lane is full. Returns their number. */
-function fill(outbox: Outbox, lane: LaneName, bytes: number): number {
+/** Adds frames until the subqueue is full. Returns their number. */
+function fill(outbox: Outbox, subqueue: SubqueueName, bytes: number): number {
   let count = 0;
-  while (outbox.add(frameFor(lane, bytes), lane)) count++;
+  while (outbox.add(frameFor(subqueue, bytes), subqueue)) count++;
   return count;
 }
 
-function takeFrame(outbox: Outbox): { lane: number; mark: number; bytes: number } {
+function takeFrame(outbox: Outbox): { subqueue: number; mark: number; bytes: number } {
   const before = outbox.bytes;
-  const [lane = NaN, mark = NaN, ...more] = outbox.take(1)?.subarray(0, 3) ?? [];
+  const [subqueue = NaN, mark = NaN, ...more] = outbox.take(1)?.subarray(0, 3) ?? [];
   if (more.length === 0) outbox.take(1);
-  return { lane, mark, bytes: before - outbox.bytes };
+  return { subqueue, mark, bytes: before - outbox.bytes };
 }
 
-test("group 0 comes first, and the frames of all lanes share a write", () => {
+test("group 0 comes first, and the frames of all subqueues share a write", () => {
   const outbox = new Outbox(limits);
-  for (const lane of [3, "relay", 0, 4, 0] as const) outbox.add(frameFor(lane, 2), lane);
+  for (const subqueue of [3, "relay", 0, 4, 0] as const)
+    outbox.add(frameFor(subqueue, 2), subqueue);
   assert.equal(everything(outbox), [Uint8Array.of(0, 0, 0, 0, 3, 0, relayMark, 0, 4, 0)]);
 });
 
-test("each lane keeps its order, and loses no frame", () => {
+test("each subqueue keeps its order, and loses no frame", () => {
   const random = new Random(5);
   const outbox = new Outbox(limits);
   const waiting: number[][] = [[], [], [], []];
   for (let step = 0; step < 20_000 || outbox.count > 0; step++) {
-    const [lane, mark] = [random.below(4), random.below(256)];
+    const [subqueue, mark] = [random.below(4), random.below(256)];
     if (step < 20_000 && (outbox.count === 0 || random.below(3) > 0)) {
-      const frame = frameFor(lane, random.pick([10, 10, 10, 20_000, 100_000]), mark);
-      if (outbox.add(frame, lane)) waiting[lane]?.push(mark);
+      const frame = frameFor(subqueue, random.pick([10, 10, 10, 20_000, 100_000]), mark);
+      if (outbox.add(frame, subqueue)) waiting[subqueue]?.push(mark);
     } else {
       const taken = takeFrame(outbox);
-      assert.is(taken.mark, waiting[taken.lane]?.shift());
+      assert.is(taken.mark, waiting[taken.subqueue]?.shift());
     }
   }
   assert.equal([waiting.flat(), outbox.bytes], [[], 0]);
 });
 
-test("full lanes leave room for the others, and for their own small frames", () => {
+test("full subqueues leave room for the others, and for their own small frames", () => {
   const outbox = new Outbox(limits);
   assert.is(fill(outbox, 0, 1 << 20), 32);
   assert.is(fill(outbox, 1, 1 << 20), 16);
@@ -123,26 +124,26 @@ test("full lanes leave room for the others, and for their own small frames", () 
   assert.ok(outbox.add(frameFor(2, 8 << 20), 2));
 });
 
-test("all lanes together are bounded, and do not keep group 0 out", () => {
+test("all subqueues together are bounded, and do not keep group 0 out", () => {
   const outbox = new Outbox(limits);
-  for (let lane = 1; lane <= 64; lane++)
-    for (const bytes of [8 << 20, 16 << 10, 2]) fill(outbox, lane, bytes);
+  for (let subqueue = 1; subqueue <= 64; subqueue++)
+    for (const bytes of [8 << 20, 16 << 10, 2]) fill(outbox, subqueue, bytes);
   assert.ok(outbox.bytes <= 48 << 20 && outbox.count <= 33_000, `${outbox.bytes}, ${outbox.count}`);
   assert.is(fill(outbox, 0, 1 << 20), 32);
 });
 
-test("busy lanes get equal bytes whatever their frames, and a busy group 0 gets half", () => {
+test("busy subqueues get equal bytes whatever their frames, and a busy group 0 gets half", () => {
   const outbox = new Outbox(limits);
   const sent = [0, 0, 0, 0];
   fill(outbox, 0, 1 << 20);
   fill(outbox, 1, 1 << 20);
   fill(outbox, 2, 20_000);
-  // This lane has one frame at a time.
+  // This subqueue has one frame at a time.
   outbox.add(frameFor(3, 500_000), 3);
   for (let total = 0; total < 120 << 20;) {
-    const { lane, bytes } = takeFrame(outbox);
-    outbox.add(frameFor(lane, bytes), lane);
-    sent[lane] = (sent[lane] ?? 0) + bytes;
+    const { subqueue, bytes } = takeFrame(outbox);
+    outbox.add(frameFor(subqueue, bytes), subqueue);
+    sent[subqueue] = (sent[subqueue] ?? 0) + bytes;
     total += bytes;
   }
   assert.equal(
@@ -157,7 +158,7 @@ test("a heartbeat waits for at most one frame of a busy shard", () => {
   for (let cycle = 0; cycle < 5; cycle++) {
     takeFrame(outbox);
     outbox.add(frameFor(2, 50), 2);
-    assert.ok(takeFrame(outbox).lane === 2 || takeFrame(outbox).lane === 2);
+    assert.ok(takeFrame(outbox).subqueue === 2 || takeFrame(outbox).subqueue === 2);
   }
 });
 

@@ -4,20 +4,20 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { SimClock } from "../../../../lab/world/clock.ts";
 import { SimTime } from "../../../../lab/world/time.ts";
-import type { LaneName } from "../../../../server/replica/peers/fair-lanes.ts";
+import type { SubqueueName } from "../../../../server/replica/peers/fair-subqueues.ts";
 import { SharedWrites } from "../../../../server/replica/peers/shared-writes.ts";
 
-/** The lanes in each write, and `|` at the end of each turn. Turns are 5 ms apart. */
-function writesOf(...turns: LaneName[][]): string {
+/** The subqueues in each write, and `|` at the end of each turn. Turns are 5 ms apart. */
+function writesOf(...turns: SubqueueName[][]): string {
   const time = new SimTime();
   const clock = new SimClock({ time, nowMs: () => time.nowMs }).port((run) => run());
-  const queued: LaneName[] = [];
+  const queued: SubqueueName[] = [];
   const told: string[] = [];
   const writes = new SharedWrites(clock, () => void told.push(queued.splice(0).join("+")));
-  for (const lanes of turns) {
-    for (const lane of lanes) {
-      queued.push(lane);
-      writes.queued(lane);
+  for (const subqueues of turns) {
+    for (const subqueue of subqueues) {
+      queued.push(subqueue);
+      writes.queued(subqueue);
       writes.flush();
       writes.flush();
     }

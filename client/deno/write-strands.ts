@@ -12,7 +12,7 @@ import { bytesIn, field, messageOf } from "./message.ts";
 /** The maximum bytes of the tag and the length of a write in a batch. */
 const fieldHeadBytes = 4;
 
-export interface WriteLanesPort {
+export interface WriteStrandsPort {
   /** The path of a batch. */
   readonly path: string;
   readonly timeoutMs: number;
@@ -21,13 +21,13 @@ export interface WriteLanesPort {
   readonly alone: (write: Uint8Array) => Promise<Uint8Array>;
 }
 
-export class WriteLanes {
-  readonly #request: WriteLanesPort["request"];
+export class WriteStrands {
+  readonly #request: WriteStrandsPort["request"];
   readonly #path: string;
   readonly #support = new BatchSupport();
   readonly #queue: CallQueue<Uint8Array, Uint8Array>;
 
-  constructor({ path, timeoutMs, request, alone }: WriteLanesPort) {
+  constructor({ path, timeoutMs, request, alone }: WriteStrandsPort) {
     const support = this.#support;
     this.#request = request;
     this.#path = path;
@@ -49,8 +49,8 @@ export class WriteLanes {
   }
 
   /** Resolves to the output of the write. */
-  write(write: Uint8Array, lane: string): Promise<Uint8Array> {
-    return this.#queue.call(write, undefined, lane);
+  write(write: Uint8Array, strand: string): Promise<Uint8Array> {
+    return this.#queue.call(write, undefined, strand);
   }
 
   async #send(writes: readonly Uint8Array[]): Promise<Uint8Array[] | null> {

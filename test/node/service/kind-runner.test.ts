@@ -1,4 +1,4 @@
-/** A lane in front of many calls that cannot run, and the log of such calls. The index is a sorted list. */
+/** A kind runner in front of many calls that cannot run, and the log of such calls. The index is a sorted list. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -9,7 +9,7 @@ import { SimClock } from "../../../lab/world/clock.ts";
 import { SimTime } from "../../../lab/world/time.ts";
 import { RunnerLog } from "../../../node/service/runner/runner-log.ts";
 import type { Tried } from "../../../node/service/runner/call-tries.ts";
-import { IndexLane, tickMs } from "../../../node/service/runner/lane.ts";
+import { KindRunner, tickMs } from "../../../node/service/runner/kind-runner.ts";
 import type { IndexPage, ReplicaView } from "../../../node/service/runner/runner-shard.ts";
 
 function simulatedClock() {
@@ -32,7 +32,7 @@ interface Scene {
   readonly expiryOf?: (number: number) => number;
 }
 
-/** Runs the lane of a leader for this time, and returns the number of its tries. */
+/** Runs the kind runner of a leader for this time, and returns the number of its tries. */
 async function triesIn(ms: number, { times, tried, isWatched = true, expiryOf }: Scene) {
   const { clock, pass } = simulatedClock();
   const keys = times.map((after, number) => {
@@ -55,14 +55,14 @@ async function triesIn(ms: number, { times, tried, isWatched = true, expiryOf }:
   };
   const replica = () => ({ ...view, nowMs: clock.wallMs() }) as ReplicaView;
   let count = 0;
-  const lane = new IndexLane({
+  const kindRunner = new KindRunner({
     ...{ name: "due.call", kind: { name: "bell" } as AnyKind, clock },
     timeOfDay: { nowMs: () => clock.wallMs(), isAwaited: () => false },
     shard: { group: 0, replica, fetchKeys: null },
     tries: { run: async () => (count++, tried) },
     log: { waiting: (_kind, error) => assert.unreachable(String(error)) },
   });
-  clock.every(tickMs, () => lane.tick(replica(), isWatched));
+  clock.every(tickMs, () => kindRunner.tick(replica(), isWatched));
   await pass(ms);
   return count;
 }
@@ -79,7 +79,7 @@ test("10,000 calls that cannot run are tried again, but keep no node busy", asyn
   assert.is(await triesIn(30_000, { times: due(10_000), tried: "left", isWatched: false }), 20_000);
 });
 
-test("after an outage, the lane does not wait for one delay key after the other", async () => {
+test("after an outage, the kind runner does not wait for one delay key after the other", async () => {
   const times = Array.from({ length: 500 }, (_, number) => 40 * number - 60_000);
   const expiryOf = (number: number): number => tickMs + 40 * number;
   assert.is(await triesIn(1_100, { times, tried: "ended", expiryOf }), 500);

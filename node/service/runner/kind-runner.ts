@@ -5,18 +5,18 @@
  *   · · x · · x · · ▪ ▪ ▪ ▪ │ ○ ○ ○ ○ ○ ○ ○ │ ◦ ◦ ◦ ◦ ◦
  *                        position          now
  *
- * A call that cannot run now is *left* behind the position, so it holds up no other. When the lane has nothing more to begin, it
+ * A call that cannot run now is *left* behind the position, so it holds up no other. When the kind runner has nothing more to begin, it
  * returns to the start of the index from time to time.
  *
  * While the log leads the time of day (`call-rows.ts`), dates and other calls have different values of "now". Then the index is
- * *split*: a second lane runs the dates, and each lane skips the calls of the other lane.
+ * *split*: a second kind runner runs the dates, and each skips the calls of the other.
  */
 
 import {
   delayKey,
   indexPrefix,
   placeOfIndexKey,
-  type CallLane,
+  type CallIndexName,
 } from "../../../client/objects/call-rows.ts";
 import type { AnyKind } from "../../../client/objects/kind.ts";
 import { compareAsNodes } from "../../../client/wire/key-order.ts";
@@ -27,9 +27,9 @@ import { begunMax, Duty } from "./duty.ts";
 import type { IndexPage, ReplicaView, RunnerShard, TimeOfDay } from "./runner-shard.ts";
 
 export const tickMs = 1_000;
-/** Maximum calls that a lane begins in one turn of the event loop, because their methods block the node. */
+/** Maximum calls that a kind runner begins in one turn of the event loop, because their methods block the node. */
 const turnCallsMax = 8;
-/** The lane returns to the start after this time, or after `outageMs` if an outage has kept a call from running. */
+/** The kind runner returns to the start after this time, or after `outageMs` if an outage has kept a call from running. */
 const [returnMs, outageMs] = [60_000, 1_000];
 /** Each call that was left delays the return by this time, up to `returnMs`, so that many of them keep no node busy. */
 const leftCallMs = 2;
@@ -37,13 +37,13 @@ const leftCallMs = 2;
 const [standbyLookMs, standbyMs] = [25, 2_000];
 /** A node without a replica looks this often, unless it stands in. */
 const remoteLookMs = 10_000;
-/** The lane waits for a delay key that expires at most this long after the time of its call. The try of a later one moves the call. */
+/** The kind runner waits for a delay key that expires at most this long after the time of its call. The try of a later one moves the call. */
 const delayWaitMsMax = 250;
 const delayLookMs = 5;
 
-export interface LaneOptions {
-  readonly name: CallLane;
-  /** Whether this is the second lane, which is idle unless the index is split. Default: false. */
+export interface KindRunnerOptions {
+  readonly name: CallIndexName;
+  /** Whether this is the second kind runner, which is idle unless the index is split. Default: false. */
   readonly isForDates?: boolean;
   readonly kind: AnyKind;
   readonly shard: RunnerShard;
@@ -60,9 +60,9 @@ interface ReadPage {
   readonly begun: { has(key: string): boolean };
 }
 
-export class IndexLane {
+export class KindRunner {
   readonly prefix: string;
-  readonly #options: LaneOptions;
+  readonly #options: KindRunnerOptions;
   readonly #duty = new Duty();
   /** The index keys of the calls that have begun. True if the key has been written again meanwhile. */
   readonly #begun = new Map<string, boolean>();
@@ -81,7 +81,7 @@ export class IndexLane {
   #isStopped = false;
   #isSplit = false;
 
-  constructor(options: LaneOptions) {
+  constructor(options: KindRunnerOptions) {
     this.#options = options;
     this.prefix = indexPrefix(options.kind.name, options.name);
     this.#position = this.prefix;
@@ -127,7 +127,7 @@ export class IndexLane {
     return this.#options.isForDates === true && !this.#isSplit;
   }
 
-  /** Whether the call belongs to the other lane of a split index. */
+  /** Whether the call belongs to the other kind runner of a split index. */
   #skips(key: string): boolean {
     const { isForDates = false, kind, log, shard } = this.#options;
     const place = this.#isSplit ? placeOfIndexKey(key) : null;
@@ -156,7 +156,7 @@ export class IndexLane {
     return this.#options.clock.monotonicMs() >= this.#returnAtMs + pauseMs;
   }
 
-  /** Makes sure that the lane looks at this key in time. */
+  /** Makes sure that the kind runner looks at this key in time. */
   #include(key: string): void {
     const isBehind = compareAsNodes(key, this.#position) < 0;
     if (isBehind) this.#position = key;
