@@ -23,7 +23,7 @@ const derivedProperties = new Set<unknown>(["series", "cluster"]);
 
 /** The number of recent clients that are kept although they are idle, because their requests may make further calls. */
 const idleMax = 32;
-/** The maximum number of clients. Each new request tries the marks of all of them. */
+/** The maximum number of clients. Each new request tries the sockets of all of them. */
 const clientsMax = 1_024;
 /** A call without a promise may still have work, such as sending the values of a series. It counts as running for this time. */
 const workMs = 2_000;
@@ -34,17 +34,17 @@ type Members = Readonly<Record<string | symbol, unknown>>;
 type Method = (...args: readonly unknown[]) => unknown;
 
 /** One end of a `WebSocketPair` that is never opened. */
-interface Mark {
+interface UnopenedSocket {
   readonly readyState: number;
 }
 
-declare const WebSocketPair: new () => { readonly 0: Mark };
+declare const WebSocketPair: new () => { readonly 0: UnopenedSocket };
 
 /** The client of one request. */
 interface Owned {
   readonly client: object;
   /** Only the request of the client can read its state. Null outside of all requests. */
-  readonly mark: Mark | null;
+  readonly socket: UnopenedSocket | null;
   running: number;
   usedMs: number;
   busyUntilMs: number;
@@ -65,18 +65,18 @@ class RequestClients {
     const at = this.#all.findLastIndex(isOfThisRequest);
     let [owned] = at < 0 ? [] : this.#all.splice(at, 1);
     if (owned === undefined) {
-      const mark = newMark();
-      if (mark === null) return (this.#outside ??= this.#new(null));
+      const socket = newSocket();
+      if (socket === null) return (this.#outside ??= this.#new(null));
       this.#forgetOld();
-      owned = this.#new(mark);
+      owned = this.#new(socket);
     }
     owned.usedMs = Date.now();
     this.#all.push(owned);
     return owned;
   }
 
-  #new(mark: Mark | null): Owned {
-    return { client: this.#make(), mark, running: 0, usedMs: 0, busyUntilMs: 0 };
+  #new(socket: UnopenedSocket | null): Owned {
+    return { client: this.#make(), socket, running: 0, usedMs: 0, busyUntilMs: 0 };
   }
 
   #forgetOld(): void {
@@ -91,7 +91,7 @@ class RequestClients {
 }
 
 /** Null outside of all requests, where a Worker allows no sockets. */
-function newMark(): Mark | null {
+function newSocket(): UnopenedSocket | null {
   try {
     return new WebSocketPair()[0];
   } catch {
@@ -99,9 +99,9 @@ function newMark(): Mark | null {
   }
 }
 
-function isOfThisRequest({ mark }: Owned): boolean {
+function isOfThisRequest({ socket }: Owned): boolean {
   try {
-    return mark?.readyState !== undefined;
+    return socket?.readyState !== undefined;
   } catch {
     return false;
   }

@@ -32,7 +32,7 @@ import {
   type ReplicaLayout,
   type GridRow,
   type LayoutNode,
-  type ReplicaMark,
+  type ReplicaBadge,
 } from "./shard-grid.ts";
 
 /** Rows of the grid, and of the moves. With 64 nodes, more would make the page slow. */
@@ -120,7 +120,7 @@ function shardGrid(): readonly [HTMLElement, (zones: Zones, rows: readonly GridR
       rowsWithin(rows, shownMax).map((row) => [
         row.label,
         ...factCells(row),
-        ...ids.map((id) => markCell(row.marks.get(id))),
+        ...ids.map((id) => badgeCell(row.badges.get(id))),
       ]),
     );
     const sums = (label: string, counts: (row: GridRow, id: number) => boolean) =>
@@ -133,7 +133,7 @@ function shardGrid(): readonly [HTMLElement, (zones: Zones, rows: readonly GridR
         ...ids.map((id) => String(rows.filter((row) => counts(row, id)).length)),
       ] as const;
     showSums([
-      sums("Replicas", ({ marks }, id) => marks.has(id)),
+      sums("Replicas", ({ badges }, id) => badges.has(id)),
       sums("Leaders", ({ leader }, id) => leader === id),
     ]);
   };
@@ -173,16 +173,16 @@ const factCells = ({ keyspace, label, tone, state, size, used, lag }: GridRow): 
   lag,
 ];
 
-const signOf = ({ kind, sign }: Pick<ReplicaMark, "kind" | "sign">): HTMLElement =>
-  h(`span.mark.${kind}`, { "aria-hidden": true }, sign);
+const signOf = ({ kind, sign }: Pick<ReplicaBadge, "kind" | "sign">): HTMLElement =>
+  h(`span.badge.${kind}`, { "aria-hidden": true }, sign);
 
-const markCell = (mark?: ReplicaMark): Child =>
-  mark && h("span", { title: mark.text }, signOf(mark), h("span.away", mark.text));
+const badgeCell = (badge?: ReplicaBadge): Child =>
+  badge && h("span", { title: badge.text }, signOf(badge), h("span.away", badge.text));
 
 const legend = (): HTMLElement =>
   h(
     "p.legend.quiet",
     ...Object.entries(replicaSigns).map(([kind, sign]) =>
-      h("span", signOf({ kind: kind as ReplicaMark["kind"], sign }), ` ${kind}`),
+      h("span", signOf({ kind: kind as ReplicaBadge["kind"], sign }), ` ${kind}`),
     ),
   );

@@ -56,7 +56,7 @@ interface LayoutMove {
 export const replicaSigns = { leader: "L", follower: "F", joining: "+", leaving: "−", down: "×" };
 
 /** A replica in the grid. */
-export interface ReplicaMark {
+export interface ReplicaBadge {
   readonly kind: keyof typeof replicaSigns;
   readonly sign: string;
   /** Such as `node 2: follower, 61 kB, lag 3`. */
@@ -75,7 +75,7 @@ export interface GridRow {
   readonly used: number | null;
   /** The largest lag, and its node. */
   readonly lag: string;
-  readonly marks: ReadonlyMap<number, ReplicaMark>;
+  readonly badges: ReadonlyMap<number, ReplicaBadge>;
 }
 
 /** The columns: zones by name, and the nodes without a zone last. A removed node stays for as long as a shard names it. */
@@ -124,11 +124,11 @@ function rowOfShard(keyspace: LayoutKeyspace, shard: LayoutShard, to?: readonly 
   const used = bytes === null || quota === null ? null : bytes / quota;
   const keys = shard.keys === undefined ? "" : `${amountText(shard.keys, "key")}, `;
   const [slowest] = replicas.toSorted((a, b) => (b.lag ?? 0) - (a.lag ?? 0));
-  const marks = new Map(replicas.map((each) => [each.node, markOf(each, to)]));
+  const badges = new Map(replicas.map((each) => [each.node, badgeOf(each, to)]));
   const [tone, state] = conditionOf(keyspace, shard, {
     isFull: (used ?? 0) > 1,
     isMoving: to !== undefined,
-    down: [...marks.values()].filter(({ kind }) => kind === "down").length,
+    down: [...badges.values()].filter(({ kind }) => kind === "down").length,
   });
   return {
     keyspace: name,
@@ -137,7 +137,7 @@ function rowOfShard(keyspace: LayoutKeyspace, shard: LayoutShard, to?: readonly 
     tone,
     leader,
     used,
-    marks,
+    badges,
     size:
       keys + (bytes === null ? "–" : bytesText(bytes)) + (quota ? ` of ${bytesText(quota)}` : ""),
     lag: slowest?.lag
@@ -165,7 +165,7 @@ function conditionOf(
   return ["good", found.isMoving ? "moving" : "ready"];
 }
 
-function markOf(replica: LayoutReplica, to: readonly number[] = []): ReplicaMark {
+function badgeOf(replica: LayoutReplica, to: readonly number[] = []): ReplicaBadge {
   const { node, role, isLate, lag, bytes } = replica;
   const kind = kindOfReplica(replica, to.includes(node));
   const isLeavingLeader = kind === "leaving" && role === "leader";
@@ -182,7 +182,7 @@ function markOf(replica: LayoutReplica, to: readonly number[] = []): ReplicaMark
 function kindOfReplica(
   { role, isWanted, isLate }: LayoutReplica,
   isNew: boolean,
-): ReplicaMark["kind"] {
+): ReplicaBadge["kind"] {
   if (role === "down") return "down";
   if (!isWanted) return "leaving";
   if (role === "leader") return "leader";

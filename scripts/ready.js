@@ -9,7 +9,7 @@ import { installedBun } from "./build-inputs.js";
 
 const isWindows = process.platform === "win32";
 /** Its time is that of the last install. */
-const mark = "node_modules/.ready";
+const readyFile = "node_modules/.ready";
 
 /** @param {import("node:child_process").SpawnSyncReturns<unknown>} result */
 function requireSuccess({ status, error }) {
@@ -26,12 +26,15 @@ if (isWindows && process.env["npm_lifecycle_event"] === "start") {
   process.exit(1);
 }
 
-if (!existsSync(mark) || statSync(mark).mtimeMs <= statSync("package-lock.json").mtimeMs) {
+if (
+  !existsSync(readyFile) ||
+  statSync(readyFile).mtimeMs <= statSync("package-lock.json").mtimeMs
+) {
   requireSuccess(npm("ci --ignore-scripts --no-audit --no-fund"));
   requireSuccess(npm("rebuild bun node"));
   if (npm("rebuild deno").status !== 0)
     console.error("kv: continuing without Deno, which only tests and `npm run build:deno` need");
-  writeFileSync(mark, "");
+  writeFileSync(readyFile, "");
 }
 
 // The image of `deploy/Dockerfile` installs the tools before it has the source.

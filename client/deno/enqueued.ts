@@ -55,7 +55,7 @@ export interface Enqueued {
 }
 
 /** The first byte of a payload with pauses. Values of V8 begin with 255. */
-const pausesMark = 1;
+const pausesPrefix = 1;
 
 /** Throws a `TypeError` if the bytes are not such a message. */
 export function enqueuedIn(message: Uint8Array): Enqueued {
@@ -68,7 +68,7 @@ export function enqueuedIn(message: Uint8Array): Enqueued {
     if (number === 3 && isBytes) keysIfUndelivered.push(value);
     if (number === 4) pausesMs.push(...(isBytes ? packedIn(value) : [value]));
   }
-  if (payload[0] !== pausesMark) return { payload, keysIfUndelivered, pausesMs };
+  if (payload[0] !== pausesPrefix) return { payload, keysIfUndelivered, pausesMs };
   const [, count = 0] = payload;
   const start = 2 + 4 * count;
   if (start > payload.length) throw new TypeError("the pauses of a queued value are incomplete");

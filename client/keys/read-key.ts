@@ -21,7 +21,7 @@ type Read = RequestPort["read"];
 /** The start of a wait without `after`. It lies before the later writes of the client (`watch/watch-start.ts`). */
 export interface WaitStart {
   connected(): {
-    readonly marks: readonly number[];
+    readonly startRevisions: readonly number[];
     readonly failure: { readonly error: unknown } | null;
   };
   end(): void;
@@ -66,8 +66,8 @@ async function changeOf(
     if (started?.failure) throw started.failure.error;
     // A change between two requests must end the wait too.
     after = headerOf(reply, "x-kv-revision") ?? after;
-    const [mark = Infinity] = started?.marks ?? [];
-    if (mark < Number(after)) after = String(mark);
+    const [startRevision = Infinity] = started?.startRevisions ?? [];
+    if (startRevision < Number(after)) after = String(startRevision);
     return undefined;
   };
   try {

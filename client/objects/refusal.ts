@@ -41,7 +41,7 @@ type Caught<Instance, Value> = [unknown extends Value ? never : Extract<Value, R
     : Instance;
 
 /** Marks the refusals of all copies of this class, as with `KvError`. */
-const mark = Symbol.for("kv.Refusal");
+const brand = Symbol.for("kv.Refusal");
 /** Holds the code and data that the constructor got. Fields that a subclass sets may be private, so they are not sent. */
 const sent = Symbol.for("kv.Refusal.sent");
 
@@ -72,11 +72,11 @@ export class Refusal extends Error {
     value: Value | object,
   ): value is Caught<Instance, Value> {
     if (!Object.is(this, Refusal)) return Function.prototype[Symbol.hasInstance].call(this, value);
-    return typeof value === "object" && value !== null && mark in value;
+    return typeof value === "object" && value !== null && brand in value;
   }
 }
 
-Object.defineProperty(Refusal.prototype, mark, { value: true });
+Object.defineProperty(Refusal.prototype, brand, { value: true });
 
 /** Undefined if the refusal has neither a code nor data. */
 export function refusalJson(refusal: Refusal): RefusalJson | undefined {

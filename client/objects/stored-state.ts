@@ -40,21 +40,21 @@ interface Migrated<State = Fields> {
   readonly deleted: readonly FieldPath[];
 }
 
-const versionMark = "kv:version";
+const versionPrefix = "kv:version";
 
 /** The value of the key of an object. `json` is its state. */
 export const stateValue = ({ version = 1 }: StateKind, json: string): string =>
-  version === 1 ? json : `["${versionMark}",${version},${json}]`;
+  version === 1 ? json : `["${versionPrefix}",${version},${json}]`;
 
 /** Whether a value begins like a state. */
 export const looksLikeState = (json: string): boolean =>
-  json.startsWith("{") || json.startsWith(`["${versionMark}",`);
+  json.startsWith("{") || json.startsWith(`["${versionPrefix}",`);
 
 function storedStateOf(value: unknown): StoredState | null {
   if (isRecord(value)) return { version: 1, state: value };
   if (!Array.isArray(value) || value.length !== 3) return null;
-  const [mark, version, state] = value as unknown[];
-  const isVersion = mark === versionMark && Number.isSafeInteger(version) && Number(version) > 1;
+  const [first, version, state] = value as unknown[];
+  const isVersion = first === versionPrefix && Number.isSafeInteger(version) && Number(version) > 1;
   return isVersion && isRecord(state) ? { version: Number(version), state } : null;
 }
 

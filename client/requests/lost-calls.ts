@@ -29,7 +29,7 @@ export function mayHaveEndedNode({ needsMethod }: Call, { error, silence }: Miss
 }
 
 /**
- * A `fetch` for the node at `origin` that marks its request, if a page may send the mark there. Some proxies
+ * A `fetch` for the node at `origin` that marks its request, if a page may send that header there. Some proxies
  * do not allow the header, and the browser would block the whole call. So a request without an effect tries the header first.
  */
 export const markingIfAllowed =

@@ -103,7 +103,7 @@ export interface KvErrorFields {
  * Marks the errors of all copies of this class. An installed package has one copy for `import`, one for `require` and
  * one in the libraries that run a node.
  */
-const mark = Symbol.for("kv.KvError");
+const brand = Symbol.for("kv.KvError");
 
 export class KvError<Code extends KvErrorCode = KvErrorCode> extends Error {
   override readonly name = "KvError";
@@ -138,7 +138,7 @@ export class KvError<Code extends KvErrorCode = KvErrorCode> extends Error {
   }
 
   static override [Symbol.hasInstance](value: unknown): boolean {
-    return typeof value === "object" && value !== null && mark in value;
+    return typeof value === "object" && value !== null && brand in value;
   }
 
   /** Whether `error` is a `KvError`. If there are `codes`, it must have one of them. */
@@ -153,7 +153,7 @@ export class KvError<Code extends KvErrorCode = KvErrorCode> extends Error {
   }
 }
 
-Object.defineProperty(KvError.prototype, mark, { value: true });
+Object.defineProperty(KvError.prototype, brand, { value: true });
 
 /** Returns a copy of `error` in which some fields differ. */
 export function errorWith<Code extends KvErrorCode>(

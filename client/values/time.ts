@@ -87,7 +87,7 @@ function startTimer(ms: number, run: () => void, started: (timer: unknown) => vo
   let timer: ReturnType<typeof setTimeout>;
   const wait = (leftMs: number): void => {
     const stepMs = Math.max(0, Math.min(leftMs, timerMsMax));
-    const fire = (_mark: string): void => (leftMs > stepMs ? wait(leftMs - stepMs) : run());
+    const fire = (_name: string): void => (leftMs > stepMs ? wait(leftMs - stepMs) : run());
     timer = setTimeout(fire, stepMs, libraryTimer);
     started(timer);
   };

@@ -3,8 +3,8 @@
  * write may overtake that connection. So the client fixes the start of the watch before such a write:
  *
  *   1. A watch is *pending* from the call of `watch` until its first line has arrived.
- *   2. The first write to a shard of a pending watch waits for one read, which tells the revision of that shard: the *mark*.
- *   3. The first line tells where the connection begins. If a mark is older, the watch connects again from the mark.
+ *   2. The first write to a shard of a pending watch waits for one read, which tells the revision of that shard: the *start revision*.
+ *   3. The first line tells where the connection begins. If a start revision is older, the watch connects again from there.
  *
  * So a watch that no program iterates has no connection, and a shard that is down delays no write of another shard.
  */
@@ -31,7 +31,7 @@ export interface PendingWatch {
   /** Each signal ends the watch. */
   readonly signals: readonly AbortSignal[];
   /** Resolves to the current revision of the shard of `requests`. */
-  readonly readMark: (requests: Requests) => Promise<number>;
+  readonly readStartRevision: (requests: Requests) => Promise<number>;
 }
 
 /** The pending watches of a keyspace. */
@@ -49,7 +49,7 @@ export class WatchStarts {
     return start;
   }
 
-  /** Returns a channel whose writes wait for the marks of the pending watches. */
+  /** Returns a channel whose writes wait for the start revisions of the pending watches. */
   before({ requests, slots }: RequestChannel, onlyShard: OnlyShard): RequestChannel {
     const askThrough =
       (to: RequestChannel["slots"]): Requests["ask"] =>
@@ -80,7 +80,7 @@ export class WatchStarts {
         resolve();
       };
       if (signal) onAbort(signal, release);
-      void Promise.all(Array.from(this.#pending, (start) => start.mark(shardOf))).then(release);
+      void Promise.all(Array.from(this.#pending, (start) => start.fix(shardOf))).then(release);
     });
   }
 }
@@ -89,10 +89,10 @@ export class WatchStart {
   readonly #watch: PendingWatch;
   readonly #port: WatchStartsPort;
   readonly #forget: () => void;
-  readonly #marks: number[] = [];
+  readonly #startRevisions: number[] = [];
   /** By shard. */
   readonly #reads = new Map<number, Promise<void>>();
-  /** Releases the writes that wait for a mark. */
+  /** Releases the writes that wait for a start revision. */
   readonly #waiting = new Set<() => void>();
   #layoutFound: Promise<void> | null = null;
   #failure: StartResult["failure"] = null;
@@ -104,7 +104,7 @@ export class WatchStart {
   }
 
   /** Resolves when a write to this shard can no longer be missed without an error. Never rejects. */
-  mark(shardOfWrite: OnlyShard): Promise<void> {
+  fix(shardOfWrite: OnlyShard): Promise<void> {
     return new Promise((resolve) => {
       this.#waiting.add(resolve);
       if (this.#watch.signals.some(({ aborted }) => aborted)) return this.end();
@@ -112,14 +112,14 @@ export class WatchStart {
         this.#waiting.delete(resolve);
         resolve();
       };
-      this.#mark(shardOfWrite).then(release, (error: unknown) => {
+      this.#fix(shardOfWrite).then(release, (error: unknown) => {
         this.#failure ??= { error };
         this.end();
       });
     });
   }
 
-  async #mark(shardOfWrite: OnlyShard): Promise<void> {
+  async #fix(shardOfWrite: OnlyShard): Promise<void> {
     await (this.#layoutFound ??= this.#port.findLayout());
     const layout = this.#port.layout();
     const only = layout === null ? 0 : this.#watch.onlyShard(layout);
@@ -127,15 +127,15 @@ export class WatchStart {
     const watched = only === null ? [...Array(layout?.shards).keys()] : [only];
     const shards = watched.filter((shard) => written === null || shard === written);
     await Promise.all(shards.map((shard) => this.#read(shard)));
-    if (this.#marks.length === watched.length) this.end();
+    if (this.#startRevisions.length === watched.length) this.end();
   }
 
   #read(shard: number): Promise<void> {
     const read =
       this.#reads.get(shard) ??
       this.#watch
-        .readMark(this.#port.requestsOf(shard))
-        .then((mark) => void this.#marks.push(mark));
+        .readStartRevision(this.#port.requestsOf(shard))
+        .then((startRevision) => void this.#startRevisions.push(startRevision));
     this.#reads.set(shard, read);
     return read;
   }
@@ -150,12 +150,12 @@ export class WatchStart {
   /** Called at the first line. Later reads do not count, because their writes come after that line. */
   connected(): StartResult {
     this.end();
-    return { marks: [...this.#marks], failure: this.#failure };
+    return { startRevisions: [...this.#startRevisions], failure: this.#failure };
   }
 }
 
 export interface StartResult {
-  readonly marks: readonly number[];
-  /** Set if a write was sent although its mark could not be read. The watch has to fail, because it may miss that write. */
+  readonly startRevisions: readonly number[];
+  /** Set if a write was sent although its start revision could not be read. The watch has to fail, because it may miss that write. */
   readonly failure: { readonly error: unknown } | null;
 }

@@ -173,7 +173,7 @@ async function* changesOf(
       const change = place.next(json);
       if (start === null || started !== undefined) return change;
       started = start.connected();
-      isLate = started.failure !== null || place.rewind(started.marks);
+      isLate = started.failure !== null || place.rewind(started.startRevisions);
       return isLate ? tooLate : change;
     },
   };
@@ -210,7 +210,7 @@ function pending(port: WatchPort, watched: Watch): PendingWatch {
     signals,
     onlyShard: (layout) => port.onlyShard(layout) ?? shardOfKeys(layout),
     // A list needs no place among the watchers of a node. But a token may have only the right to watch.
-    readMark: (requests) =>
+    readStartRevision: (requests) =>
       revisionOfList(requests, watched).catch((error: unknown) => {
         if (isOutage(error)) throw error;
         return revisionOfWatch(requests, watched);

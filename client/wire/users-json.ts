@@ -2,15 +2,16 @@
  * Reads and writes the JSON of users, so that names and digits are the same on every runtime.
  *
  * Node.js 20 lacks `JSON.rawJSON`. So a number that JavaScript would round passes through `JSON.parse` and `JSON.stringify`
- * as a string that begins with a mark.
+ * as a string that begins with a nonce.
  */
 
 import { parseJsonText } from "./json-names.ts";
 
 /** It is random, so that no stored text has it. It is made at its first use, because a Worker has no randomness while it loads. */
-let mark: string | undefined;
+let nonce: string | undefined;
 
-const markOf = (): string => (mark ??= `${crypto.getRandomValues(new Uint32Array(4)).join("-")}:`);
+const nonceOf = (): string =>
+  (nonce ??= `${crypto.getRandomValues(new Uint32Array(4)).join("-")}:`);
 
 /** A number as it is written, such as `1.0` or `0.12345678901234567890`. */
 export class ExactNumber {
@@ -21,7 +22,7 @@ export class ExactNumber {
   }
 
   toJSON(): string {
-    return markOf() + this.digits;
+    return nonceOf() + this.digits;
   }
 }
 
@@ -56,7 +57,7 @@ function parseNumbers(
   isSpecial: (digits: string) => boolean,
   revive: (digits: string) => unknown,
 ): unknown {
-  // This also rejects invalid JSON, which the marks could make valid.
+  // This also rejects invalid JSON, which the nonces could make valid.
   const plain = parseJsonText(text);
   // This search is quick, but also looks into strings.
   const numbers = text.match(/(?<=^|[\s:,[])-?\d[\d.eE+-]*(?=$|[\s,\]}])/g) ?? [];
@@ -64,13 +65,13 @@ function parseNumbers(
   let isInString = false;
   const marked = text.replace(/\\.|"|-?\d[\d.eE+-]*/g, (token) => {
     if (token === '"') isInString = !isInString;
-    else if (!isInString && isSpecial(token)) return `"${markOf()}${token}"`;
+    else if (!isInString && isSpecial(token)) return `"${nonceOf()}${token}"`;
     return token;
   });
   if (marked === text) return plain;
   return parseJsonText(marked, (_, part: unknown) =>
-    typeof part === "string" && part.startsWith(markOf())
-      ? revive(part.slice(markOf().length))
+    typeof part === "string" && part.startsWith(nonceOf())
+      ? revive(part.slice(nonceOf().length))
       : part,
   );
 }
@@ -90,13 +91,13 @@ export function stringifyJson(value: unknown, replacer?: Replacer): string {
   return withDigits(
     JSON.stringify(value, function (this: Record<string, unknown>, name, given: unknown) {
       const part = replacer === undefined ? given : replacer.call(this, name, given);
-      return typeof part === "bigint" ? markOf() + part : part;
+      return typeof part === "bigint" ? nonceOf() + part : part;
     }),
   );
 }
 
 /** `text` is undefined if `toJSON` has returned nothing. */
 const withDigits = (text: string): string =>
-  mark !== undefined && text?.includes(mark)
-    ? text.replace(new RegExp(`"${mark}([^"]+)"`, "g"), "$1")
+  nonce !== undefined && text?.includes(nonce)
+    ? text.replace(new RegExp(`"${nonce}([^"]+)"`, "g"), "$1")
     : text;

@@ -7,7 +7,7 @@
  */
 
 import type { LogEntry } from "../../server/raft/entry.ts";
-import { StateHash, stateMarkOf } from "../../storage/tables/state-hash.ts";
+import { StateHash, stateChecksumOf } from "../../storage/tables/state-hash.ts";
 import { ArchiveDamaged, asDamageResult } from "./read/archive.ts";
 import type { ArchiveSegment, ShardPoint } from "./read/format.ts";
 import { ShardReplay, type ReplayPlace } from "./restore/shard-replay.ts";
@@ -33,9 +33,9 @@ class GroupHistory {
   /** Once it is set, it holds for all later points. */
   #fault: string | null = null;
   #replay: ShardReplay | null = null;
-  /** The two checksums of each state, from the revision `#marked` on. */
-  #marks: number[] = [];
-  #marked = 0;
+  /** The two checksums of each state, from the revision `#firstRevision` on. */
+  #checksums: number[] = [];
+  #firstRevision = 0;
 
   constructor(start: CheckedPoint) {
     this.start = start;
@@ -65,8 +65,8 @@ class GroupHistory {
     );
     if (replay instanceof ArchiveDamaged) return this.fail(replay.detail);
     this.#replay = replay;
-    this.#marked = replay.revision;
-    this.#mark(replay);
+    this.#firstRevision = replay.revision;
+    this.#noteChecksums(replay);
     await replay.verifyRows().catch((error: unknown) => this.fail(asDamageResult(error).detail));
   }
 
@@ -76,22 +76,22 @@ class GroupHistory {
     for (const entry of entries) {
       if (entry.index !== replay.revision + 1) continue;
       replay.apply(entry);
-      this.#mark(replay);
+      this.#noteChecksums(replay);
     }
   }
 
-  #mark({ machine }: ShardReplay): void {
-    this.#marks.push(machine.stateMark, machine.entryChainMark);
+  #noteChecksums({ machine }: ShardReplay): void {
+    this.#checksums.push(machine.stateChecksum, machine.entryChainChecksum);
   }
 
   /** Null if the entries lead to the state of the point. */
   faultAt({ revision, hashes }: ShardPoint): string | null {
     if (this.#replay === null) return this.#fault;
-    const at = 2 * (revision - this.#marked);
+    const at = 2 * (revision - this.#firstRevision);
     if (revision > this.#replay.revision) this.fail(this.#replay.lacking().detail);
-    else if (at < 0 || this.#marks.slice(at, at + 2).join() !== marksOf(hashes).join())
+    else if (at < 0 || this.#checksums.slice(at, at + 2).join() !== checksumsOf(hashes).join())
       this.fail(`the state at revision ${revision} does not have the hash that the cluster had`);
-    else [this.#marks, this.#marked] = [this.#marks.slice(at), revision];
+    else [this.#checksums, this.#firstRevision] = [this.#checksums.slice(at), revision];
     return this.#fault;
   }
 
@@ -107,10 +107,13 @@ class GroupHistory {
 }
 
 /** The checksums that stand for a result of `hashesText`. Empty for any other text. */
-function marksOf(hashes: string): number[] {
+function checksumsOf(hashes: string): number[] {
   const [, rows, book, chain] = /^([0-9a-f]{16}) ([0-9a-f]{16}) ([0-9a-f]{8})$/.exec(hashes) ?? [];
   if (rows === undefined || book === undefined || chain === undefined) return [];
-  return [stateMarkOf(StateHash.parse(rows), StateHash.parse(book)), Number.parseInt(chain, 16)];
+  return [
+    stateChecksumOf(StateHash.parse(rows), StateHash.parse(book)),
+    Number.parseInt(chain, 16),
+  ];
 }
 
 export class HistoryCheck {

@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { StartError } from "../../node/process/exit.ts";
 import {
-  closedMark,
+  closedSentinel,
   tokenBytes,
   tokenKeyStart,
   tokenQueue,
@@ -22,7 +22,7 @@ export type KeepsTokens = boolean | undefined;
 
 const listedMax = 20;
 
-const placesIn = (table: TokenTable) => [...table.places].filter(([id]) => id !== closedMark);
+const placesIn = (table: TokenTable) => [...table.places].filter(([id]) => id !== closedSentinel);
 
 function listOf(table: TokenTable): string {
   const names = placesIn(table).map(([id]) => `${table.find(id)?.stored.name ?? "unknown"} ${id}`);

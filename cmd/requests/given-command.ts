@@ -122,10 +122,10 @@ export function cutCommand(
     return { own: words, command: null };
   const needed = 1 + (action.words?.length ?? 0);
   let at = words.length - wordsBehind;
-  const isMark = at < needed;
-  if (isMark) at = words.indexOf("--", needed);
+  const skipsDashes = at < needed;
+  if (skipsDashes) at = words.indexOf("--", needed);
   if (at < 0) return { own: words, command: null };
-  const [program, ...rest] = words.slice(isMark ? at + 1 : at);
+  const [program, ...rest] = words.slice(skipsDashes ? at + 1 : at);
   if (program === undefined)
     throw new UsageError("there is no command after --; add the program to run");
   return { own: words.slice(0, at), command: [program, ...rest] };

@@ -195,9 +195,9 @@ class ParentSplit {
   }
 
   finish(): void {
-    const { layout, runMark, shardMarks } = this.#parent.plan;
+    const { layout, runProgressKey, shardProgressKeys } = this.#parent.plan;
     const { clusterId, applied, digest, madeMs } = this.#parent.source.head;
-    for (const key of [runMark, ...shardMarks]) {
+    for (const key of [runProgressKey, ...shardProgressKeys]) {
       const shard = shardIn(layout, key);
       if (this.#children.has(shard))
         this.#addNew(shard, { key, value: noBytes, contentType: null });

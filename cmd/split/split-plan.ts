@@ -31,9 +31,9 @@ export interface SplitPlan {
   readonly layout: ShardLayout | null;
   readonly renames: QueueRenames;
   /** A key of shard 0, which is restored first. */
-  readonly runMark: string;
+  readonly runProgressKey: string;
   /** A key of each shard. */
-  readonly shardMarks: readonly string[];
+  readonly shardProgressKeys: readonly string[];
 }
 
 export const shardIn = (layout: ShardLayout | null, key: string): number =>
@@ -82,8 +82,8 @@ export function splitPlanOf(
     shardCount: shards,
     layout,
     renames: new QueueRenames(renameQueue),
-    runMark: keyOn(0, layout, `${stem}-run`),
-    shardMarks: Array.from({ length: shards }, (_, shard) => keyOn(shard, layout, stem)),
+    runProgressKey: keyOn(0, layout, `${stem}-run`),
+    shardProgressKeys: Array.from({ length: shards }, (_, shard) => keyOn(shard, layout, stem)),
   };
 }
 

@@ -71,7 +71,7 @@ export class SplitTarget {
     const { layout, shardCount, source } = this.plan;
     if (own !== undefined) {
       const hasLayout = own.shardCount === layout?.shards && own.shardDepth === layout?.depth;
-      const obstacle = hasLayout ? await this.#unlessMarked() : this.#taken;
+      const obstacle = hasLayout ? await this.#unlessOfThisRun() : this.#taken;
       if (obstacle !== null) return obstacle;
     }
     const { replicas = nodes.length < defaultReplicas ? 1 : defaultReplicas, zones } =
@@ -128,11 +128,14 @@ export class SplitTarget {
     return sendOperation(this.#cluster, showNodes, {});
   }
 
-  async #unlessMarked(): Promise<Failure | null> {
-    const mark = await this.#keyspace.get(this.plan.runMark);
-    if (!mark.ok)
-      return { ...mark, detail: `keyspace ${this.#name} cannot be continued: ${mark.detail}` };
-    return mark.row === null ? this.#taken : null;
+  async #unlessOfThisRun(): Promise<Failure | null> {
+    const progress = await this.#keyspace.get(this.plan.runProgressKey);
+    if (!progress.ok)
+      return {
+        ...progress,
+        detail: `keyspace ${this.#name} cannot be continued: ${progress.detail}`,
+      };
+    return progress.row === null ? this.#taken : null;
   }
 
   get #taken(): Failure {
@@ -141,12 +144,12 @@ export class SplitTarget {
     );
   }
 
-  /** The mark of shard 0 is removed first. If it is gone, an earlier run has passed this check. */
-  async #unlessAllMarked(): Promise<Failure | null> {
-    for (const [shard, key] of this.plan.shardMarks.entries()) {
-      const mark = await this.#keyspace.get(key);
-      if (!mark.ok) return this.#unfinished(mark);
-      if (mark.row !== null) continue;
+  /** The progress key of shard 0 is removed first. If it is gone, an earlier run has passed this check. */
+  async #unlessAllOfThisRun(): Promise<Failure | null> {
+    for (const [shard, key] of this.plan.shardProgressKeys.entries()) {
+      const progress = await this.#keyspace.get(key);
+      if (!progress.ok) return this.#unfinished(progress);
+      if (progress.row !== null) continue;
       if (shard === 0) break;
       return restoreConflict(
         `shard ${shard} of keyspace ${this.#name} was not filled from this backup, so do not use that keyspace; repeat the command with another name`,
@@ -171,7 +174,7 @@ export class SplitTarget {
           `restoring shard ${shard} (${shard + 1} of ${children.length}, ${byteSizeText(bytes)})`,
         );
         // The keyspace may have been deleted meanwhile, and the next shard would create it again.
-        const replaced = shard === 0 ? null : await this.#unlessMarked();
+        const replaced = shard === 0 ? null : await this.#unlessOfThisRun();
         if (replaced?.code === "conflict") return { ...replaced, outcome: "unknown" };
         const sent = replaced ?? (await this.#send(child, replicas));
         if (sent.ok) restored.push(sent.answer);
@@ -181,7 +184,7 @@ export class SplitTarget {
         // The last wait reports a copy that is stuck.
         if (this.#isTight) this.#isTight = (await untilCopied()) === null;
       }
-      const mixed = (await this.#unlessMarked()) ?? (await this.#unlessAllMarked());
+      const mixed = (await this.#unlessOfThisRun()) ?? (await this.#unlessAllOfThisRun());
       if (mixed !== null) return { ...mixed, outcome: "unknown" };
       const built = (await untilCopied()) ?? (await this.#untilIndexed());
       if (!built.ok) return this.#unfinished(built);
@@ -223,8 +226,8 @@ export class SplitTarget {
     }
   }
 
-  async removeMarks(): Promise<Failure | null> {
-    for (const key of [...this.plan.shardMarks, this.plan.runMark]) {
+  async removeProgressKeys(): Promise<Failure | null> {
+    for (const key of [...this.plan.shardProgressKeys, this.plan.runProgressKey]) {
       const removed = await this.#keyspace.delete(key);
       if (!removed.ok) return this.#unfinished(removed);
     }

@@ -11,8 +11,9 @@
  *   4. restore   check the cluster, send each child, wait for the copies     split-target.ts
  *   5. compare   look for writes to the source after the backup              source-writes.ts
  *
- * Until the command ends, the keyspace has *marks*: keys whose names have a hash of the backup and the flags. A repeated command
- * continues only a keyspace with its run mark. It succeeds only if each shard has its shard mark, so no other source has filled one.
+ * Until the command ends, the keyspace has *progress keys*, whose names have a hash of the backup and the flags. A repeated command
+ * continues only a keyspace with the progress key of its run. It succeeds only if each shard has its progress key,
+ * so no other source has filled one.
  */
 
 import { dirname, join } from "node:path";
@@ -140,7 +141,7 @@ async function restoreInto(
   const done = await target.restore(children, checked.replicas);
   if (!done.ok) return done;
   const source = await sourceWrites(endpoints, plan.source, revisions);
-  const unfinished = await target.removeMarks();
+  const unfinished = await target.removeProgressKeys();
   if (unfinished !== null) return unfinished;
   const keys = counted(
     report.shards.reduce((sum, shard) => sum + shard.keys, 0),

@@ -23,14 +23,14 @@ export function entryOfRow(row: Row): Exported {
 }
 
 /** A line of an export. Revisions are missing, because another cluster cannot have them. */
-export function lineOf(entry: Exported, marks: object = {}): string {
+export function lineOf(entry: Exported, boundaries: object = {}): string {
   const { key, value, contentType, ttlMs, expiresAtMs, lease, dueInMs } = entry;
   // The tables of applications have columns such as `expiresAt`, which must not delete keys. So the name begins with `kv`.
   const lasts = {
     ttlMs: ttlMs === undefined ? undefined : Math.max(1, ttlMs),
     kvExpiresAtMs: expiresAtMs,
   };
-  return `${jsonLine({ key, ...valueJson(value), contentType, ...lasts, lease, dueInMs, ...marks })}\n`;
+  return `${jsonLine({ key, ...valueJson(value), contentType, ...lasts, lease, dueInMs, ...boundaries })}\n`;
 }
 
 /** The input is wrong at this place. The message continues the name of the place. */

@@ -1,8 +1,8 @@
 /**
  * `kv export`: prints all keys with a prefix as lines of JSON. Rows are read in pages, so memory is bounded.
  * All pages of a shard are of one instant (`export-pages.ts`). Several shards are printed one after the other, and their
- * instants are a consistent cut (`export-cut.ts`). Marks in the first and the last line tell an import that the export is
- * whole (`export-marks.ts`).
+ * instants are a consistent cut (`export-cut.ts`). Boundaries in the first and the last line tell an import that the export is
+ * whole (`export-boundaries.ts`).
  */
 
 import { fstatSync } from "node:fs";
@@ -31,7 +31,7 @@ import { subcommand } from "../command-line/subcommand.ts";
 import { failureReason } from "../../server/store/failure.ts";
 import { requireValues } from "./flag-values.ts";
 import { ExportLines } from "./export-lines.ts";
-import { incompleteLine } from "./export-marks.ts";
+import { incompleteLine } from "./export-boundaries.ts";
 import { indexesOf } from "./indexes.ts";
 import { LeaseTimes } from "./lease-times.ts";
 import { leftOut, type Skipped } from "./left-out.ts";

@@ -37,7 +37,7 @@ import { requireKeyspace } from "../remote/keyspace-store.ts";
 import { QueueRenames } from "./queue-renames.ts";
 import { UnfitObjects } from "./unfit-objects.ts";
 import { UnfitQueues } from "./unfit-queues.ts";
-import { incompleteLine, MarkReader } from "./export-marks.ts";
+import { incompleteLine, BoundaryReader } from "./export-boundaries.ts";
 import { createIndexes } from "./indexes.ts";
 import { Repeats } from "./repeats.ts";
 import { TargetQueues } from "./target-queues.ts";
@@ -187,7 +187,7 @@ class Pass {
   readonly source: TextSource;
   readonly reader: EntryReader;
   readonly renames: QueueRenames;
-  readonly marks: MarkReader;
+  readonly boundaries: BoundaryReader;
   readonly queues: UnfitQueues;
   readonly objects: UnfitObjects;
   recordCount = 0;
@@ -202,7 +202,7 @@ class Pass {
     this.renames = renamesOf(flags);
     this.queues = new UnfitQueues(layout, this.renames);
     this.objects = new UnfitObjects(layout);
-    this.marks = new MarkReader({
+    this.boundaries = new BoundaryReader({
       isPartial: this.#isPartial,
       acceptsLoss: flags["accept-loss"] === true,
     });
@@ -212,15 +212,15 @@ class Pass {
   async read(take: (entry: Exported, line: number | null) => Promise<void> | void): Promise<void> {
     for await (const record of this.#records()) {
       this.recordCount++;
-      const unmarked = this.marks.read(record);
-      const entry = unmarked && this.reader.read(unmarked);
+      const bare = this.boundaries.read(record);
+      const entry = bare && this.reader.read(bare);
       if (entry === null) continue;
       const put = this.renames.row(entry);
       this.queues.add(put);
       this.objects.add(put);
       await take(put, record.firstLine);
     }
-    this.marks.requireWhole();
+    this.boundaries.requireWhole();
     if (this.source.bytesRead === 0 && !this.#isPartial) {
       const advice = "check the command that wrote it, or add --partial to accept an empty input";
       throw new InputProblem(null, `is empty; ${advice}`);
@@ -229,7 +229,7 @@ class Pass {
 
   async *#records(): AsyncGenerator<InputRecord> {
     try {
-      const onSkipped = (record: InputRecord): void => void this.marks.read(record);
+      const onSkipped = (record: InputRecord): void => void this.boundaries.read(record);
       yield* recordsOf(this.source, { ...this.#options, onSkipped });
     } catch (error) {
       if (!(error instanceof BrokenEnd)) throw error;
@@ -237,7 +237,7 @@ class Pass {
         const advice = "if it is an export, it is cut in its first line, so export again";
         throw new InputProblem(null, `has one line, which ${error.message}; ${advice}`);
       }
-      if (!this.marks.isOpen) throw error;
+      if (!this.boundaries.isOpen) throw error;
       if (this.#isPartial) return this.#options.note("the export is cut; its last line is skipped");
       // A problem without a line gets no advice to continue.
       const advice = "export again, or add --partial to import only the whole lines";
@@ -290,7 +290,10 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
     read.requireFit();
     if (flags["skip-indexes"]) return;
     const { prefix } = options.names;
-    const indexes = read.marks.indexes.map((each) => ({ ...each, prefix: prefix + each.prefix }));
+    const indexes = read.boundaries.indexes.map((each) => ({
+      ...each,
+      prefix: prefix + each.prefix,
+    }));
     await createIndexes(store, indexes);
   };
   if (!isDry && size !== null) {

@@ -8,7 +8,7 @@ import { definitionText } from "../../server/features/indexes/index-text.ts";
 import { createIndex, listIndexes } from "../../server/features/indexes/operations.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
 import type { RemoteStore } from "../remote/remote-store.ts";
-import type { ExportedIndex } from "./export-marks.ts";
+import type { ExportedIndex } from "./export-boundaries.ts";
 
 /** All indexes that can have keys with the prefix `exported`, and that the token may read. Throws a `StartError`. */
 export async function indexesOf(store: RemoteStore, exported: string): Promise<ExportedIndex[]> {

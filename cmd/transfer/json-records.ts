@@ -7,7 +7,7 @@
 
 import { wranglerEnd } from "./dumps.ts";
 import { atLine, BrokenEnd, InputProblem, keyNameOf, shortened } from "./entry.ts";
-import { isMarked } from "./export-marks.ts";
+import { hasBoundary } from "./export-boundaries.ts";
 import { isObject, parseExactly, type RecordFields } from "./record-fields.ts";
 import { answerRecords, documentRecords, type JsonOptions } from "./json-document.ts";
 
@@ -86,7 +86,7 @@ export async function* jsonRecords(
   const isSingle = second === undefined || second.text === wranglerEnd.trim();
   const objects = isList ? [] : start.map(({ text }) => parseExactly(text)).filter(isObject);
   const isRecord = (object: RecordFields): boolean =>
-    Object.hasOwn(object, keyNameOf(names)) || isMarked(object);
+    Object.hasOwn(object, keyNameOf(names)) || hasBoundary(object);
   const mayBeExport = exportStart.startsWith(first.text.slice(0, exportStart.length));
   if (second === undefined && objects.length === 0 && mayBeExport)
     throw new BrokenEnd(first.number, `is not valid JSON: ${shortened(first.text)}`);

@@ -23,7 +23,7 @@ const foreign: readonly (readonly [start: string, advice: string])[] = [
 ];
 
 /** Bytes 16 to 19 of a database of bbolt, in which etcd keeps its keys. */
-const boltMark = "edda0ced";
+const boltMagic = "edda0ced";
 
 export class TextSource {
   /** The error that ended the text before the end of the input. Null if there was none. */
@@ -101,7 +101,7 @@ function decoderFor(start: Uint8Array, encoding: string | undefined): StrictDeco
   const hex = Buffer.from(start.subarray(0, 20)).toString("hex");
   const advice = foreign.find(([first]) => hex.startsWith(first))?.[1];
   if (advice !== undefined) throw new InputProblem(null, advice);
-  if (hex.slice(32) === boltMark) {
+  if (hex.slice(32) === boltMagic) {
     const dump = "etcdctl get --prefix '' -w json";
     throw new InputProblem(null, `is a snapshot of etcd; import the output of ${dump}`);
   }

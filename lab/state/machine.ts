@@ -42,7 +42,7 @@ import type {
   StateView,
 } from "../../server/state/keys/port.ts";
 import type { TreeLimits } from "../../server/state/series/pending-values.ts";
-import { hex32, rowChecksum, StateHash, stateMarkOf } from "../../storage/tables/state-hash.ts";
+import { hex32, rowChecksum, StateHash, stateChecksumOf } from "../../storage/tables/state-hash.ts";
 import type { SeededRandom } from "../world/random.ts";
 import type { Fetching, Need } from "../../server/state/keys/prefetch.ts";
 import { ColdRows, type SlowReads } from "./cold-rows.ts";
@@ -92,7 +92,7 @@ export class MachineFile {
   isFull = false;
   /**
    * If not 0, the file simulates a changed state that the node cannot detect alone. The number changes only
-   * the checksum `stateMark`. The rows stay correct. Otherwise clients could read wrong values before the
+   * `stateChecksum`. The rows stay correct. Otherwise clients could read wrong values before the
    * nodes compare their checksums.
    */
   silentChange = 0;
@@ -374,13 +374,13 @@ export class SimMachine implements StateMachine {
     return { appliedIndex, stateHash, entryChainHash: hex32(this.#entryChain), bookHash };
   }
 
-  get entryChainMark(): number {
+  get entryChainChecksum(): number {
     return this.#entryChain;
   }
 
-  get stateMark(): number {
-    const mark = stateMarkOf(this.#hash, StateHash.parse(this.#requests.hash));
-    return (mark ^ this.#file.silentChange) >>> 0;
+  get stateChecksum(): number {
+    const checksum = stateChecksumOf(this.#hash, StateHash.parse(this.#requests.hash));
+    return (checksum ^ this.#file.silentChange) >>> 0;
   }
 
   sync(): Index {

@@ -1,6 +1,6 @@
 /**
  * A cluster that was formed on a network asks for tokens before there is one. Any other cluster is closed by its first token
- * for good: it does not open when the last token has ended. A mark among the tokens says so to all nodes.
+ * for good: it does not open when the last token has ended. A sentinel among the tokens says so to all nodes.
  */
 
 import { isLoopback, type NodeConfig } from "../config/node-config.ts";
@@ -25,16 +25,16 @@ export interface KeepClosedOptions {
 
 interface ClosableStore {
   readonly tokens: Pick<ReplicaStore["tokens"], "close">;
-  readonly tokenTable: Pick<ReplicaStore["tokenTable"], "closed" | "hasClosedMark">;
+  readonly tokenTable: Pick<ReplicaStore["tokenTable"], "closed" | "hasClosedSentinel">;
 }
 
-/** Makes the mark now, or after the first token. Tries again until there is one. A node with `--open` makes none. */
+/** Makes the sentinel now, or after the first token. Tries again until there is one. A node with `--open` makes none. */
 export function keepClosed(
   { tokens, tokenTable }: ClosableStore,
   { config: { isOpen }, identity, clock, isOver, closed }: KeepClosedOptions,
 ): void {
   const close = async (): Promise<void> => {
-    if (isOpen || tokenTable.hasClosedMark || isOver()) return;
+    if (isOpen || tokenTable.hasClosedSentinel || isOver()) return;
     const failure = await tokens.close();
     if (failure !== null) clock.after(retryMs, () => void close());
   };

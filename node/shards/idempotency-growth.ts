@@ -9,7 +9,7 @@ import {
   dayLife,
   indexedRequestBytes,
   requestCount,
-  type RequestMark,
+  type RequestPosition,
   type RequestReader,
 } from "../../server/state/keys/stored-requests.ts";
 import { byteSizeText } from "../../server/store/format/byte-size.ts";
@@ -38,7 +38,7 @@ export function keyGrowthOf({ machine: { requests }, logTime }: GrowingNode): Ke
   const { keys } = dayLife;
   const [oldest, newest] = [requests.oldest(keys), requests.newest(keys)];
   if (oldest === null || newest === null || requestCount(requests, keys) < 2) return noGrowth;
-  const bytesAfter = ({ number, bytesEver }: RequestMark): number =>
+  const bytesAfter = ({ number, bytesEver }: RequestPosition): number =>
     newest.bytesEver - bytesEver + (newest.number - number) * indexedRequestBytes;
   try {
     const recentBytes = bytesAfter(lastBefore(requests, logTime.ms - windowMs, [oldest, newest]));
@@ -58,8 +58,8 @@ export function keyGrowthOf({ machine: { requests }, logTime }: GrowingNode): Ke
 function lastBefore(
   requests: RequestReader,
   timeMs: number,
-  [before, after]: [RequestMark, RequestMark],
-): RequestMark {
+  [before, after]: [RequestPosition, RequestPosition],
+): RequestPosition {
   if (after.timeMs <= timeMs) return after;
   while (before.timeMs <= timeMs && after.number - before.number > 1) {
     const middle = requests.at(before.number + Math.floor((after.number - before.number) / 2));

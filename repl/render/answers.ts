@@ -19,7 +19,7 @@ export interface ListForm {
   /** The width of the terminal. A key takes at most half of it. Null prints keys in full. */
   readonly columns: number | null;
   readonly keysOnly?: boolean;
-  /** The output is for a program: a prefix has no mark after it. */
+  /** The output is for a program: a prefix has no sign after it. */
   readonly isData?: boolean;
 }
 

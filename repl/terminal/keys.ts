@@ -34,8 +34,8 @@ export type KeyEvent =
   | { readonly type: "key"; readonly key: Key };
 
 /** Bracketed paste: the terminal marks pasted text, so that a pasted tab is not the Tab key. */
-export const pasteMarksOn = "\x1b[?2004h";
-export const pasteMarksOff = "\x1b[?2004l";
+export const bracketedPasteOn = "\x1b[?2004h";
+export const bracketedPasteOff = "\x1b[?2004l";
 
 const pasteStart = "\x1b[200~";
 const pasteEnd = "\x1b[201~";
@@ -148,7 +148,7 @@ export class KeyDecoder {
     return true;
   }
 
-  /** Pasted input is text, except for line ends. Ctrl-C ends the paste in case the end mark was lost. */
+  /** Pasted input is text, except for line ends. Ctrl-C ends the paste in case the closing bracket was lost. */
   #paste(events: KeyEvent[]): boolean {
     const stop = this.#rest.search(/[\r\n\x03]|\x1b\[201~/);
     if (stop > 0) {
@@ -167,11 +167,11 @@ export class KeyDecoder {
     return true;
   }
 
-  /** Emits everything as text, except a possible beginning of the end mark. */
+  /** Emits everything as text, except a possible beginning of the closing bracket. */
   #pasteTail(events: KeyEvent[]): boolean {
     const escape = this.#rest.lastIndexOf("\x1b");
-    const isMark = escape !== -1 && pasteEnd.startsWith(this.#rest.slice(escape));
-    const length = isMark ? escape : this.#rest.length;
+    const mayBePasteEnd = escape !== -1 && pasteEnd.startsWith(this.#rest.slice(escape));
+    const length = mayBePasteEnd ? escape : this.#rest.length;
     if (length > 0) this.#text(this.#take(length), events);
     return false;
   }

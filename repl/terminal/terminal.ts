@@ -16,7 +16,7 @@ import type { Complete, Completion } from "./completion.ts";
 import { drained } from "./drained.ts";
 import { HistorySearch } from "./history-search.ts";
 import type { Drainable } from "./drained.ts";
-import { KeyDecoder, pasteMarksOff, pasteMarksOn } from "./keys.ts";
+import { KeyDecoder, bracketedPasteOff, bracketedPasteOn } from "./keys.ts";
 import type { Key, KeyEvent } from "./keys.ts";
 import { LineEditor } from "./line-editor.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
@@ -117,7 +117,7 @@ export class Terminal {
     input.setRawMode?.(true);
     input.on("data", this.#onData);
     output.on("resize", this.refresh);
-    output.write(pasteMarksOn);
+    output.write(bracketedPasteOn);
     this.#draw();
     this.#paused = false;
     input.resume();
@@ -130,7 +130,7 @@ export class Terminal {
     const { input, output, jobControl } = this.#options;
     // In the background, the mode and the last row belong to the shell.
     if (jobControl?.isInBackground() !== true) {
-      output.write(`${eraseRow}${pasteMarksOff}`);
+      output.write(`${eraseRow}${bracketedPasteOff}`);
       input.setRawMode?.(false);
     }
     input.removeListener("data", this.#onData);
@@ -179,10 +179,10 @@ export class Terminal {
   }
 
   /** Prints an entered line with its prompt, as if it had been typed there. */
-  echo(line: string, mark = ""): void {
+  echo(line: string, suffix = ""): void {
     const start = shown(line.slice(0, echoLengthMax));
     const cut = line.length > echoLengthMax ? "…" : "";
-    this.printAbove(`${this.#options.prompt()}${start}${cut}${mark}`);
+    this.printAbove(`${this.#options.prompt()}${start}${cut}${suffix}`);
   }
 
   /** Resolves when the terminal accepts more output, or is closed. */
@@ -322,7 +322,7 @@ export class Terminal {
 
 /** Shows the end of the query, in at most about half of the row. */
 function searchPrompt({ query, isFailed }: HistorySearch, columns: number): string {
-  const mark = isFailed ? "not found" : "search";
-  const room = Math.max(3, Math.floor(columns / 2) - mark.length - 4);
-  return `(${mark} ${windowOf(query, query.length, room).text})> `;
+  const title = isFailed ? "not found" : "search";
+  const room = Math.max(3, Math.floor(columns / 2) - title.length - 4);
+  return `(${title} ${windowOf(query, query.length, room).text})> `;
 }

@@ -85,7 +85,7 @@ export class GenerationCopy implements IncomingGeneration {
       { generation, after },
     ));
     const following = offer.segments[at + 1];
-    // A start looks only for the mark of its own state, and that state is not before `end`.
+    // A start looks only for the waypoint of its own state, and that state is not before `end`.
     const point = following ? { revision: following.after, entryChain: 0 } : end;
     this.#rest = Buffer.concat([this.#rest, bytes]);
     this.#next = { segment: at, offset: this.#next.offset + bytes.byteLength };

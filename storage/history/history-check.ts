@@ -3,7 +3,12 @@
 import { DiskError, type Disk } from "../disk/disk.ts";
 import type { HistoryPlace } from "./record-file.ts";
 import { historyHeadBytes } from "./record.ts";
-import { HistorySegment, parseSegmentName, type HistoryMark, type SegmentName } from "./segment.ts";
+import {
+  HistorySegment,
+  parseSegmentName,
+  type HistoryWaypoint,
+  type SegmentName,
+} from "./segment.ts";
 
 export interface HistoryFinding {
   readonly path: string;
@@ -57,13 +62,13 @@ function damageIn(
 ): string | null {
   const { file } = HistorySegment.existing(place, name);
   let [end, endRecords] = [0, 0];
-  let mark: HistoryMark | null = null;
+  let waypoint: HistoryWaypoint | null = null;
   try {
     for (const [offset, { kind, body }] of file.scan()) {
       end = offset + historyHeadBytes + body.byteLength;
       if (kind === "end") endRecords++;
-      if (kind === "mark") mark = JSON.parse(body.toString()) as HistoryMark;
-      if (next === undefined && mark?.revision === revision) return null;
+      if (kind === "waypoint") waypoint = JSON.parse(body.toString()) as HistoryWaypoint;
+      if (next === undefined && waypoint?.revision === revision) return null;
     }
   } finally {
     file.close();
@@ -72,5 +77,5 @@ function damageIn(
   // A history that ends before the state is not damaged: the node may have run without a history.
   if (next === undefined) return null;
   if (endRecords < 2) return "its end is missing";
-  return mark?.revision === next.after ? null : "the file after it is missing";
+  return waypoint?.revision === next.after ? null : "the file after it is missing";
 }

@@ -42,7 +42,7 @@ export class HistoryCopyFiles implements HistoryCopies {
   readonly #options: HistoryCopyOptions;
   #lossCount = 0;
   #compactedThrough: number;
-  /** The oldest state with which the node can start after a crash. A copy that ends there needs its mark. */
+  /** The oldest state with which the node can start after a crash. A copy that ends there needs its waypoint. */
   #start: StatePoint;
   #incoming: GenerationCopy | null = null;
 

@@ -15,8 +15,8 @@
  * One entry can delete thousands of large rows. Copying them at once would block the node, so most of them are copied in
  * later turns, from the state of the last flush. Meanwhile that entry and the later ones wait in the *backlog*.
  *
- * No write waits for a sync of the history. Each flush of the state machine first writes a mark to the history, and a
- * start continues from the mark of its state (`recovery.ts`).
+ * No write waits for a sync of the history. Each flush of the state machine first writes a waypoint to the history, and a
+ * start continues from the waypoint of its state (`recovery.ts`).
  *
  * Generations of other replicas can be put in front of the first one (`history-copies.ts`).
  *
@@ -43,14 +43,14 @@ import { HistoryCopyFiles, type CopiedHistory } from "./history-copies.ts";
 import { HistoryDamaged, type HistoryPlace } from "./record-file.ts";
 import { floorFileName, recoverHistory } from "./recovery.ts";
 import { SegmentReader } from "./segment-reader.ts";
-import { HistorySegment, type HistoryMark, type StatePoint } from "./segment.ts";
+import { HistorySegment, type HistoryWaypoint, type StatePoint } from "./segment.ts";
 import { TouchedKeys } from "./touched-keys.ts";
 
 /** The minimum time between two warnings. If writes fail although space seems free, a shortage begins at each retry. */
 const shortageWarningMs = 60_000;
 
 export interface HistoryFilesOptions extends Pick<HistoryPlace, "disk" | "directory"> {
-  readonly machine: Pick<StateMachine, "applied" | "entryChainMark" | "flushedRow">;
+  readonly machine: Pick<StateMachine, "applied" | "entryChainChecksum" | "flushedRow">;
   /** `server/limits.ts` explains them. */
   readonly limits: {
     readonly historyMs: number;
@@ -322,10 +322,10 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
     while (this.isBehind) this.catchUp();
     this.#flushedIndex = this.appliedIndex;
     this.#touchedUnflushed.clear();
-    // A segment that was sealed at this state has its mark already.
+    // A segment that was sealed at this state has its waypoint already.
     if (this.#bytesMax === 0 || this.#end === this.appliedIndex) return;
     try {
-      this.#writable().mark(this.#mark());
+      this.#writable().addWaypoint(this.#waypoint());
     } catch (error) {
       this.#writeFailed(error, this.appliedIndex);
     }
@@ -366,7 +366,7 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
   #seal(): void {
     const open = this.#open;
     if (open === null) return;
-    open.seal(this.#mark());
+    open.seal(this.#waypoint());
     this.#open = null;
     this.#end = this.appliedIndex;
     this.#sealedBytes += open.file.bytes;
@@ -378,13 +378,13 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
     this.#generation = null;
   }
 
-  #mark(): HistoryMark {
+  #waypoint(): HistoryWaypoint {
     const wallMs = this.#times?.earlierStampOf(this.#lastChange)?.[1] ?? this.#options.wallMs();
     return { ...this.#point(), wallMs };
   }
 
   #point(): StatePoint {
-    return { revision: this.appliedIndex, entryChain: this.#options.machine.entryChainMark };
+    return { revision: this.appliedIndex, entryChain: this.#options.machine.entryChainChecksum };
   }
 
   /** The history lacks a change up to `revision`, so all of it is useless. It stays empty until the next `fit`. */

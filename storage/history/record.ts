@@ -29,7 +29,7 @@ export const recordKinds = [
   "expire",
   "touch",
   "row",
-  "mark",
+  "waypoint",
   "index",
   "end",
 ] as const;
@@ -140,7 +140,7 @@ export function readRowBody(type: RowKind, body: Buffer): RowRecord {
 }
 
 export const isRowKind = (kind: RecordKind): kind is RowKind =>
-  kind !== "mark" && kind !== "index" && kind !== "end";
+  kind !== "waypoint" && kind !== "index" && kind !== "end";
 
 interface RecordHead {
   readonly kind: RecordKind;

@@ -1,8 +1,8 @@
 /**
  * Finds the part of the history that leads to the state with which a node starts, and deletes the rest.
  *
- * After a crash the history is usually ahead of the state. It is cut at the mark of that state, and the entries that
- * the node applies again write its end again. If the mark is missing, the history has a gap or belongs to another
+ * After a crash the history is usually ahead of the state. It is cut at the waypoint of that state, and the entries that
+ * the node applies again write its end again. If the waypoint is missing, the history has a gap or belongs to another
  * state: after a power loss, a restore, or a run of a version without a history. Then nothing of it is used.
  */
 

@@ -1,12 +1,12 @@
 /**
  * A segment is one file with the changes of successive revisions. No revision is split between two segments.
  *
- *   changes, rows and marks, in the order in which they happened
+ *   changes, rows and waypoints, in the order in which they happened
  *   blocks of the index                                            ┐
- *   "end": the last mark, and the list of the blocks               │ when the segment is *sealed*
+ *   "end": the last waypoint, and the list of the blocks           │ when the segment is *sealed*
  *   "end": the offset of that record, in a fixed width             ┘
  *
- * A *mark* says that the records before it lead to a certain state of the state machine. The name of the file is
+ * A *waypoint* says that the records before it lead to a certain state of the state machine. The name of the file is
  * `GENERATION-AFTER.history`.
  */
 
@@ -36,13 +36,14 @@ export interface StatePoint {
   readonly entryChain: number;
 }
 
-export interface HistoryMark extends StatePoint {
-  /** The time of the system clock when the mark was written, or for rebuilt changes when they were first applied. */
+export interface HistoryWaypoint extends StatePoint {
+  /** The time of the system clock when the waypoint was written, or for rebuilt changes when they were first applied. */
   readonly wallMs: number;
 }
 
 interface SegmentEnd {
-  readonly mark: HistoryMark;
+  /** The last waypoint. The name is part of the stored format. */
+  readonly mark: HistoryWaypoint;
   readonly blocks: IndexBlocks;
 }
 
@@ -66,8 +67,8 @@ export class HistorySegment implements SegmentName {
   readonly after: Index;
   readonly file: RecordFile;
   #index: GrowingIndex | StoredIndex = new GrowingIndex();
-  /** The last mark of a sealed segment. Null while the segment is written. */
-  #end: HistoryMark | null = null;
+  /** The last waypoint of a sealed segment. Null while the segment is written. */
+  #end: HistoryWaypoint | null = null;
 
   /** A new segment, or with `bytes` an existing one that is not read yet. */
   constructor(place: HistoryPlace, name: SegmentName, bytes = 0) {
@@ -89,23 +90,24 @@ export class HistorySegment implements SegmentName {
     const segment = HistorySegment.existing(place, name);
     const { file } = segment;
     const offset = Number(file.readJson(Math.max(0, file.bytes - lastRecordBytes), "end"));
-    const { mark, blocks } = file.readJson(offset, "end") as SegmentEnd;
+    const { mark: waypoint, blocks } = file.readJson(offset, "end") as SegmentEnd;
     segment.#index = new StoredIndex(file, blocks);
-    segment.#end = mark;
+    segment.#end = waypoint;
     return segment;
   }
 
-  /** Deletes the records after the mark of `point`, and seals the segment there. Null if it has no such mark. */
+  /** Deletes the records after the waypoint of `point`, and seals the segment there. Null if it has no such waypoint. */
   static sealAt(place: HistoryPlace, name: SegmentName, point: StatePoint): HistorySegment | null {
     const segment = HistorySegment.existing(place, name);
     for (const [offset, { kind, body }] of segment.file.scan()) {
       if (isRowKind(kind)) segment.#note(readRowBody(kind, body), offset);
-      if (kind !== "mark") continue;
-      const mark = JSON.parse(body.toString()) as HistoryMark;
-      if (mark.revision !== point.revision || mark.entryChain !== point.entryChain) continue;
+      if (kind !== "waypoint") continue;
+      const waypoint = JSON.parse(body.toString()) as HistoryWaypoint;
+      if (waypoint.revision !== point.revision || waypoint.entryChain !== point.entryChain)
+        continue;
       try {
         segment.file.truncate(offset + historyHeadBytes + body.byteLength);
-        segment.#storeIndex(mark);
+        segment.#storeIndex(waypoint);
       } finally {
         segment.file.close();
       }
@@ -125,7 +127,7 @@ export class HistorySegment implements SegmentName {
     return this.#index;
   }
 
-  get end(): HistoryMark | null {
+  get end(): HistoryWaypoint | null {
     return this.#end;
   }
 
@@ -146,7 +148,7 @@ export class HistorySegment implements SegmentName {
     const { kind, body } = record;
     if (kind === "index" || kind === "end") return false;
     const row = isRowKind(kind) ? readRowBody(kind, body) : null;
-    const { revision } = row ?? (JSON.parse(body.toString()) as HistoryMark);
+    const { revision } = row ?? (JSON.parse(body.toString()) as HistoryWaypoint);
     // An old row has the revision of its write. It may precede changes that are earlier than the change that replaced it.
     if (kind !== "row" && revision > through) return false;
     const offset = this.file.appendCopied(record);
@@ -159,24 +161,24 @@ export class HistorySegment implements SegmentName {
     this.#growing.add(key, revision - this.after, type === "touch" ? -offset : offset);
   }
 
-  mark(mark: HistoryMark): void {
-    this.file.appendJson("mark", mark);
+  addWaypoint(waypoint: HistoryWaypoint): void {
+    this.file.appendJson("waypoint", waypoint);
     this.file.flush();
   }
 
-  seal(mark: HistoryMark): void {
-    this.file.appendJson("mark", mark);
-    this.#storeIndex(mark);
+  seal(waypoint: HistoryWaypoint): void {
+    this.file.appendJson("waypoint", waypoint);
+    this.#storeIndex(waypoint);
     this.file.close();
   }
 
-  #storeIndex(mark: HistoryMark): void {
+  #storeIndex(waypoint: HistoryWaypoint): void {
     const blocks = this.#growing.store(this.file);
-    const offset = this.file.appendJson("end", { mark, blocks } satisfies SegmentEnd);
+    const offset = this.file.appendJson("end", { mark: waypoint, blocks } satisfies SegmentEnd);
     this.file.appendJson("end", padded(offset));
     this.file.flush();
     this.#index = new StoredIndex(this.file, blocks);
-    this.#end = mark;
+    this.#end = waypoint;
   }
 
   /** Frees the memory and the descriptor that reads have used. */

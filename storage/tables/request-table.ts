@@ -9,7 +9,7 @@ import {
   requestBytes,
   requestQueues,
   shortLife,
-  type RequestMark,
+  type RequestPosition,
   type RequestQueue,
   type RequestRecord,
   type RequestStore,
@@ -70,11 +70,11 @@ export class RequestTable implements RequestStore {
     return this.#held.hash;
   }
 
-  oldest({ id }: RequestQueue): RequestMark | null {
+  oldest({ id }: RequestQueue): RequestPosition | null {
     return this.#queue(id).oldest;
   }
 
-  newest({ id }: RequestQueue): RequestMark | null {
+  newest({ id }: RequestQueue): RequestPosition | null {
     return this.#queue(id).newest;
   }
 

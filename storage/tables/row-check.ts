@@ -124,13 +124,13 @@ function* tableBatches(
   afterKey?: readonly SqliteValue[],
 ): Generator<RowBatch> {
   const keys = columns.slice(0, keyCount);
-  const marks = keys.map(() => "?").join(", ");
+  const placeholders = keys.map(() => "?").join(", ");
   const select = (where: string) =>
     database.prepare(
       `SELECT ${columns.join(", ")} FROM ${name} ${where}
        ORDER BY ${keys.join(", ")} LIMIT ${rowsPerBatch}`,
     );
-  const next = select(`WHERE (${keys.join(", ")}) > (${marks})`);
+  const next = select(`WHERE (${keys.join(", ")}) > (${placeholders})`);
   const values = (row: SqliteRow) => columns.map((column) => row[column] ?? null);
   for (let found = afterKey ? next.all(...afterKey) : select("").all(); ;) {
     const rows = found.map(values);

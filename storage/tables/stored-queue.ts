@@ -12,7 +12,7 @@ import { assert, must } from "../../server/base/assert.ts";
 import {
   queueIdOf,
   requestQueues,
-  type RequestMark,
+  type RequestPosition,
   type RequestQueue,
 } from "../../server/state/keys/stored-requests.ts";
 import type { SqliteRow } from "../sqlite/port.ts";
@@ -21,7 +21,7 @@ import { checkedRequest, type RequestRow, type RequestStatements } from "./reque
 import { StateDamaged } from "./state-damaged.ts";
 
 /** A row without its result, which may be long. */
-export interface QueueEnd extends RequestMark {
+export interface QueueEnd extends RequestPosition {
   readonly key: string;
   readonly checksum: number;
 }

@@ -54,7 +54,7 @@ function mail(
 }
 
 const firstRow = (layout: ReplicaLayout) => must(gridRows(layout)[0], "there is a row");
-const marksOf = (layout: ReplicaLayout) => [...firstRow(layout).marks.values()];
+const badgesOf = (layout: ReplicaLayout) => [...firstRow(layout).badges.values()];
 const headlineOf = (layout: ReplicaLayout) => gridHeadline(layout, gridRows(layout)).join(": ");
 
 test("columns are grouped by zone, and a removed node with a replica has one", () => {
@@ -95,7 +95,7 @@ test("a node that reports late is not down, and may be the leader", () => {
     return layout;
   };
   const led = withLateNode(mail(["leader", "follower", "absent"]));
-  assert.equal([firstRow(led).state, marksOf(led)[2]?.text], ["ready", "node 3: reports late"]);
+  assert.equal([firstRow(led).state, badgesOf(led)[2]?.text], ["ready", "node 3: reports late"]);
   const { tone, state } = firstRow(withLateNode(mail(["follower", "follower", "follower"])));
   assert.equal([tone, state], ["warn", "leader unknown"]);
 });
@@ -103,12 +103,12 @@ test("a node that reports late is not down, and may be the leader", () => {
 test("a replica that does not run yet joins only if a move brings it", () => {
   const layout = mail(["leader", "absent", "down"]);
   assert.equal(
-    marksOf(layout).map(({ text }) => text),
+    badgesOf(layout).map(({ text }) => text),
     ["node 1: leader, 2 MB", "node 2: does not run, 2 MB", "node 3: down"],
   );
   const moves = [{ keyspace: "mail", shard: 0, from: [], to: [2, 3], obstacle: "node 3 is down" }];
   assert.equal(
-    marksOf({ ...layout, moves }).map(({ kind }) => kind),
+    badgesOf({ ...layout, moves }).map(({ kind }) => kind),
     ["leader", "joining", "down"],
   );
   assert.equal(moveRows({ ...layout, moves }), [["mail", "–", "nodes 2, 3", "node 3 is down"]]);
@@ -123,7 +123,7 @@ test("each of several shards has a row, a share of the quota, and its own move",
     ["mail 0", "moving", "910 MB of 1 GB", 0.91, `${(52_000).toLocaleString()} on node 4`],
   );
   assert.equal(
-    marksOf(layout).map(({ sign }) => sign),
+    badgesOf(layout).map(({ sign }) => sign),
     ["L−", "F", "F", "+"],
   );
   assert.equal([second?.label, second?.state, second?.lag], ["mail 1", "ready", "0"]);

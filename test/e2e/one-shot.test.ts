@@ -77,8 +77,8 @@ async function ask(scope: Scope, sentences: typeof dialogue) {
   const { port, listener, store } = await serveRows();
   scope.onEnd(() => listener.close(0));
   const run = (words: readonly string[]): KvProcess => {
-    const mark = words.indexOf("--");
-    const at = mark < 0 ? words.length : mark;
+    const dashesAt = words.indexOf("--");
+    const at = dashesAt < 0 ? words.length : dashesAt;
     const endpoints = ["--endpoints", `127.0.0.1:${port}`];
     return new KvProcess(scope, {
       name: `kv ${words.join(" ")}`,

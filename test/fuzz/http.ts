@@ -141,8 +141,8 @@ function drawTarget(tape: Tape): string {
     target += tape.once(4) ? String.fromCharCode(tape.byte()) : tape.pick(pieces);
   }
   for (let count = tape.below(4); count > 0; count--) {
-    const mark = target.includes("?") ? "&" : "?";
-    target += `${mark}${tape.pick(parameters)}=${tape.pick(parameterValues)}`;
+    const separator = target.includes("?") ? "&" : "?";
+    target += `${separator}${tape.pick(parameters)}=${tape.pick(parameterValues)}`;
   }
   return target;
 }

@@ -3,21 +3,25 @@
 import * as assert from "uvu/assert";
 import { index, term } from "../../server/raft/entry.ts";
 import { withoutCommitted } from "../../server/features/standby/delivery-window.ts";
-import { marksMessage, readMarks, readSuspended } from "../../server/features/standby/marks.ts";
+import {
+  checksumsMessage,
+  readChecksums,
+  readSuspended,
+} from "../../server/features/standby/checksums.ts";
 import { mutate } from "./mutation.ts";
 import type { Tape } from "./tape.ts";
 
-const marks = { index: index(70), entryChain: 1_234_567, state: 7_654_321 };
-const message = marksMessage(marks);
+const checksums = { index: index(70), entryChain: 1_234_567, state: 7_654_321 };
+const message = checksumsMessage(checksums);
 const body = message.type === "ask" ? message.body : new Uint8Array();
 
-export function checkMarks(tape: Tape): void {
+export function checkChecksums(tape: Tape): void {
   const given = tape.once(8) ? tape.bytes(tape.below(200)) : mutate(body, tape, body);
   const suspendedAt = readSuspended(given);
   assert.ok(suspendedAt === null || (Number.isSafeInteger(suspendedAt) && suspendedAt >= 0));
-  const found = readMarks(given);
+  const found = readChecksums(given);
   if (found === null) return;
-  assert.equal(Object.keys(found).sort(), Object.keys(marks).sort());
+  assert.equal(Object.keys(found).sort(), Object.keys(checksums).sort());
   assert.ok(Object.values(found).every(Number.isSafeInteger));
 }
 

@@ -36,7 +36,7 @@ import { checkRelay } from "./relay.ts";
 import { checkEnclosed } from "./enclosed.ts";
 import { checkNotice } from "./notices.ts";
 import { checkReport } from "./reports.ts";
-import { checkMarks, checkOverlap } from "./standby.ts";
+import { checkChecksums, checkOverlap } from "./standby.ts";
 import { Tape } from "./tape.ts";
 import type { Target } from "./target.ts";
 import { checkPem } from "./pem.ts";
@@ -88,7 +88,7 @@ export const targets: readonly Target[] = [
   onTape("token-row", { tapeBytesMax: 128, testRuns: 2_000 }, checkTokenRow),
   onTape("enclosed-message", { tapeBytesMax: 128, testRuns: 2_000 }, checkEnclosed),
   onTape("trace-record", { tapeBytesMax: 128, testRuns: 2_000 }, checkTraceRecord),
-  onTape("standby-marks", { tapeBytesMax: 128, testRuns: 2_000 }, checkMarks),
+  onTape("standby-checksums", { tapeBytesMax: 128, testRuns: 2_000 }, checkChecksums),
   onTape("standby-overlap", { tapeBytesMax: 16, testRuns: 2_000 }, checkOverlap),
   onTape("catalog-command", { tapeBytesMax: 128, testRuns: 1_000 }, checkCatalogCommand),
   onTape("control-copy", { tapeBytesMax: 128, testRuns: 500 }, checkControlCopy),

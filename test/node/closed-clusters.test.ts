@@ -1,4 +1,4 @@
-/** A cluster gets the mark that keeps it closed, also if the first attempts fail. */
+/** A cluster gets the sentinel that keeps it closed, also if the first attempts fail. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -7,13 +7,13 @@ import { noLeader } from "../../server/replica/requests/failures.ts";
 
 function scene({ closed = new AbortController(), failures = 0 } = {}) {
   const due: (() => void)[] = [];
-  const table = { hasClosedMark: false, closed: closed.signal };
+  const table = { hasClosedSentinel: false, closed: closed.signal };
   const later = (run: () => void) => void due.push(run);
   const state = { attempts: 0, isOver: false };
   const tokens = {
     close: async () => {
       if (state.attempts++ < failures) return noLeader(null);
-      table.hasClosedMark = true;
+      table.hasClosedSentinel = true;
       return null;
     },
   };
@@ -36,13 +36,13 @@ function scene({ closed = new AbortController(), failures = 0 } = {}) {
   return { state, table, closed, settle };
 }
 
-test("the mark is made after the first token, and again until it is there", async () => {
+test("the sentinel is made after the first token, and again until it is there", async () => {
   const { state, table, closed, settle } = scene({ failures: 3 });
   await settle();
   assert.is(state.attempts, 0);
   closed.abort();
   await settle();
-  assert.equal([state.attempts, table.hasClosedMark], [4, true]);
+  assert.equal([state.attempts, table.hasClosedSentinel], [4, true]);
 });
 
 test("a node that stops does not try again", async () => {

@@ -14,7 +14,7 @@ import type { Message } from "../../server/raft/message.ts";
 
 const runLengthMin = 8;
 
-const marks: Record<MemberRole, string> = { voter: "", promoted: "+", learner: "~" };
+const signs: Record<MemberRole, string> = { voter: "", promoted: "+", learner: "~" };
 
 /** `x*1000` stands for a thousand times x. */
 export function dataOf(text: string): Uint8Array {
@@ -34,7 +34,7 @@ export function dataText(data: Uint8Array): string {
  *  wipe of the directory. */
 export function membersText(config: Configuration): string {
   return config.members
-    .map(({ id, role, incarnation }) => `${marks[role]}${incarnation || id}`)
+    .map(({ id, role, incarnation }) => `${signs[role]}${incarnation || id}`)
     .join(",");
 }
 
@@ -42,7 +42,7 @@ export const membersOf = (text: string): Configuration =>
   configuration(text.split(",").map(memberFromText));
 
 export function memberFromText(word: string): Member {
-  const other = (["promoted", "learner"] as const).find((role) => word.startsWith(marks[role]));
+  const other = (["promoted", "learner"] as const).find((role) => word.startsWith(signs[role]));
   const role = other ?? "voter";
   const id = Number(word.replaceAll(/[~+']/g, ""));
   assert(Number.isSafeInteger(id) && id > 0, `"${word}" is no member`);

@@ -59,7 +59,7 @@ class RecordedKeyspace extends RecordedData {
     for (let at = 0; at < count; at++) await this.ask("DELETE", this.targetOf("/v1/kv/fill"));
   }
 
-  /** The next transcript needs an open cluster. No request can remove the mark that keeps it closed. */
+  /** The next transcript needs an open cluster. No request can remove the sentinel that keeps it closed. */
   async #reopen(): Promise<void> {
     await this.revokeTokens();
     const { store } = this.#nodes.serverOf(askedNode);

@@ -28,7 +28,7 @@ const intendedBreaks: readonly IntendedBreak[] = [
   },
   {
     page: "docs/use/import-export.md",
-    why: "An import knows by the marks whether an export is whole.",
+    why: "An import knows by the boundaries whether an export is whole.",
     from: '"Ada","contentType":"text/plain; charset=utf-8"}',
     to: '"Ada","contentType":"text/plain; charset=utf-8","kvExportStart":{},"kvExportEnd":{"keys":1}}',
   },
@@ -40,7 +40,7 @@ const intendedBreaks: readonly IntendedBreak[] = [
   },
   {
     page: "docs/operate/shards.md",
-    why: "An import knows by the marks whether an export is whole.",
+    why: "An import knows by the boundaries whether an export is whole.",
     from: "//g; s/(due",
     to: '//g; s/,"kvExport.*/}/; s/(due',
   },

@@ -40,8 +40,8 @@ export class CaseDraws {
     return Buffer.from(`${this.#lastNumber}${padding}`);
   }
 
-  /** `marked` is done on both sides, before or behind all else. */
-  transaction(marked: TransactionOperation | null): TransactionCommand {
+  /** `canaryPut` is done on both sides, before or behind all else. */
+  transaction(canaryPut: TransactionOperation | null): TransactionCommand {
     const { random } = this.#world;
     const conditions = Array.from({ length: random.below(conditionsMax + 1) }, () =>
       this.#condition(),
@@ -49,8 +49,8 @@ export class CaseDraws {
     const side = (least: number): TransactionOperation[] => {
       const count = least + random.below(operationsMax);
       const operations = Array.from({ length: count }, () => this.#operation());
-      if (marked === null) return operations;
-      return random.float() < 0.5 ? [marked, ...operations] : [...operations, marked];
+      if (canaryPut === null) return operations;
+      return random.float() < 0.5 ? [canaryPut, ...operations] : [...operations, canaryPut];
     };
     return { op: "transaction", conditions, then: side(1), otherwise: side(0) };
   }

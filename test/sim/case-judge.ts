@@ -36,12 +36,12 @@ export const keptMs: number = 24 * 60 * 60 * 1_000;
 export const knownMs: number = 2 * keptMs;
 
 /** Rows under these keys say in their values which write they are of. */
-export const markPrefix = "case-mark/";
+export const canaryPrefix = "case-mark/";
 
 export class CaseJudge {
   readonly #checks: Checks;
   readonly #changes: CommittedChanges;
-  /** The value of a mark, and where it was written. */
+  /** The value of a canary, and where it was written. */
   readonly #written = new Map<string, number>();
   /** Of writes that surely left nothing behind. */
   readonly #refused = new Map<string, string>();
@@ -177,22 +177,22 @@ export class CaseJudge {
     return false;
   }
 
-  /** The write with this mark surely did nothing, and never will. */
-  refused(mark: string, why: string): void {
+  /** The write with this canary surely did nothing, and never will. */
+  refused(canary: string, why: string): void {
     this.scan();
-    const revision = this.#written.get(mark);
-    claim(revision === undefined, () => `${why}: and yet ${mark} was written at ${revision}`);
-    this.#refused.set(mark, why);
+    const revision = this.#written.get(canary);
+    claim(revision === undefined, () => `${why}: and yet ${canary} was written at ${revision}`);
+    this.#refused.set(canary, why);
   }
 
-  /** Each mark is written once, unless its request is forgotten, and none that was refused. */
+  /** Each canary is written once, unless its request is forgotten, and none that was refused. */
   scan(): void {
     for (; this.#changes.has(this.#scanned); this.#scanned++) {
       for (const change of this.#changes.of(this.#scanned)) {
         const { key, after } = change;
         if (after === null) this.#checkGone(change);
-        else if (key.startsWith(markPrefix))
-          this.#noteMark(Buffer.from(after.value).toString("latin1"));
+        else if (key.startsWith(canaryPrefix))
+          this.#noteCanary(Buffer.from(after.value).toString("latin1"));
       }
     }
   }
@@ -230,16 +230,16 @@ export class CaseJudge {
     return this.#changes.timeMs(index);
   }
 
-  #noteMark(mark: string): void {
-    const first = this.#written.get(mark);
+  #noteCanary(canary: string): void {
+    const first = this.#written.get(canary);
     const isForgotten =
       first !== undefined && this.timeMs(this.#scanned) - this.timeMs(first) >= knownMs;
     claim(
       first === undefined || isForgotten,
-      () => `${mark} is written at ${first} and ${this.#scanned}`,
+      () => `${canary} is written at ${first} and ${this.#scanned}`,
     );
-    const why = this.#refused.get(mark);
-    claim(why === undefined, () => `${why}: and yet ${mark} is written at ${this.#scanned}`);
-    this.#written.set(mark, this.#scanned);
+    const why = this.#refused.get(canary);
+    claim(why === undefined, () => `${why}: and yet ${canary} is written at ${this.#scanned}`);
+    this.#written.set(canary, this.#scanned);
   }
 }

@@ -10,14 +10,14 @@ import type { Asking } from "./caller.ts";
 import type { CaseDraws } from "./case-draws.ts";
 import { keptMs, knownMs, type CaseJudge, type CallSpan } from "./case-judge.ts";
 import { briefText } from "./case-rows.ts";
-import { impossible, marking, caseRefusals, type CaseWrites } from "./case-writes.ts";
+import { impossible, putOfCanary, caseRefusals, type CaseWrites } from "./case-writes.ts";
 import { claim } from "../../lab/world/trace.ts";
 import type { SimWorld } from "./world.ts";
 
 interface Request {
   readonly idempotencyKey: string;
   readonly transaction: TransactionCommand;
-  readonly mark: string;
+  readonly canary: string;
   /** What it came to, as it was answered first; null: nobody has heard. */
   answer: string | null;
   /** By the log's time, not before and not after; null: it has not come to a node. */
@@ -66,12 +66,12 @@ export class CaseRequests {
   }
 
   #newRequest(): Request {
-    const mark = this.#writes.newMark();
-    const transaction = this.#draws.transaction(marking(mark));
+    const canary = this.#writes.newCanary();
+    const transaction = this.#draws.transaction(putOfCanary(canary));
     const idempotencyKey = `case ${this.#requests.length + 1}`;
     const done = { answer: null, doneFromMs: null, doneByMs: 0, since: 0 };
     const over = { isOver: false, mayBeOver: false, renewals: 0 };
-    const request = { idempotencyKey, transaction, mark, ...done, ...over };
+    const request = { idempotencyKey, transaction, canary, ...done, ...over };
     this.#requests.push(request);
     return request;
   }
@@ -138,7 +138,7 @@ export class CaseRequests {
     answer: TransactionAnswer,
     seen: Pick<CallSpan, "since" | "process">,
   ): void {
-    const { transaction, mark } = request;
+    const { transaction, canary } = request;
     request.answer = briefText(answer);
     if (answer.ok) {
       this.#writes.checkDone(transaction, answer, seen);
@@ -151,7 +151,7 @@ export class CaseRequests {
     request.doneByMs = this.#judge.newestMs;
     // Where it is forgotten in time, it may be done anew.
     if (this.#world.options.leaps) return;
-    this.#judge.refused(mark, `node ${seen.process.id} answers with ${answer.code}`);
+    this.#judge.refused(canary, `node ${seen.process.id} answers with ${answer.code}`);
   }
 
   /** By the log's time, how long ago it was done when it was asked for again. */
@@ -181,8 +181,8 @@ export class CaseRequests {
     const request = this.#begun();
     if (request === null || request.answer === null) return null;
     const { idempotencyKey } = request;
-    const mark = this.#writes.newMark();
-    const transaction = this.#draws.transaction(marking(mark));
+    const canary = this.#writes.newCanary();
+    const transaction = this.#draws.transaction(putOfCanary(canary));
     return {
       name: "misused",
       ask: async (store) => {
@@ -191,7 +191,7 @@ export class CaseRequests {
         const answer = await store.transact(transaction, { idempotencyKey });
         return (seen) => {
           if (request.renewals === renewals)
-            this.#misusedAs({ request, mark, transaction, answer }, seen);
+            this.#misusedAs({ request, canary, transaction, answer }, seen);
           else request.isOver = true;
         };
       },
@@ -201,13 +201,13 @@ export class CaseRequests {
   #misusedAs(
     about: {
       readonly request: Request;
-      readonly mark: string;
+      readonly canary: string;
       readonly transaction: TransactionCommand;
       readonly answer: TransactionAnswer;
     },
     seen: CallSpan,
   ): void {
-    const { request, mark, transaction, answer } = about;
+    const { request, canary, transaction, answer } = about;
     const { idempotencyKey } = request;
     const { most } = this.#ages(request, seen);
     const code = answer.ok ? "done" : answer.code;
@@ -216,13 +216,13 @@ export class CaseRequests {
     if (!answer.ok && code === mismatch) {
       const isSaid = answer.outcome === "not_applied" && answer.field === "idempotency-key";
       claim(isSaid, () => `${who}: ${briefText(answer)}`);
-      return this.#judge.refused(mark, who);
+      return this.#judge.refused(canary, who);
     }
     const isAnswer = answer.ok || impossible.has(code);
     claim(isAnswer || caseRefusals.has(code), () => `${who}: ${briefText(answer)}`);
     // What nobody heard of may have been done once the key was forgotten.
     if (this.#world.options.leaps) request.isOver = true;
-    else this.#judge.refused(mark, who);
+    else this.#judge.refused(canary, who);
     if (!isAnswer) return;
     claim(most >= knownMs, () => `${who}, and this is ${code}`);
     if (answer.ok) this.#writes.checkDone(transaction, answer, seen);

@@ -15,7 +15,7 @@ import {
 import type { Asking } from "./caller.ts";
 import type { CaseDraws } from "./case-draws.ts";
 import { caseKeys } from "./case-keys.ts";
-import { markPrefix, type CaseJudge, type CallSpan } from "./case-judge.ts";
+import { canaryPrefix, type CaseJudge, type CallSpan } from "./case-judge.ts";
 import type { Done } from "./case-oracle.ts";
 import { briefText } from "./case-rows.ts";
 import { claim } from "../../lab/world/trace.ts";
@@ -27,7 +27,7 @@ export class CaseWrites {
   readonly #world: SimWorld;
   readonly #judge: CaseJudge;
   readonly #draws: CaseDraws;
-  #lastMark = 0;
+  #lastCanary = 0;
 
   constructor(world: SimWorld, judge: CaseJudge, draws: CaseDraws) {
     this.#world = world;
@@ -39,14 +39,14 @@ export class CaseWrites {
 
   transact(): Asking {
     const { random } = this.#world;
-    const isMarked = random.float() < 0.7;
-    const mark = isMarked ? this.newMark() : null;
-    const transaction = this.#draws.transaction(mark === null ? null : marking(mark));
+    const hasCanary = random.float() < 0.7;
+    const canary = hasCanary ? this.newCanary() : null;
+    const transaction = this.#draws.transaction(canary === null ? null : putOfCanary(canary));
     return {
       name: "transact",
       ask: async (store) => {
         const answer = await store.transact(transaction);
-        return (seen) => this.#transacted({ transaction, mark, answer }, seen);
+        return (seen) => this.#transacted({ transaction, canary, answer }, seen);
       },
     };
   }
@@ -54,19 +54,19 @@ export class CaseWrites {
   #transacted(
     about: {
       readonly transaction: TransactionCommand;
-      readonly mark: string | null;
+      readonly canary: string | null;
       readonly answer: TransactionAnswer;
     },
     seen: CallSpan,
   ): void {
-    const { transaction, mark, answer } = about;
+    const { transaction, canary, answer } = about;
     if (answer.ok && readsOnly(transaction)) {
       this.#checkAnswer(transaction, answer, this.#judge.read(transaction, answer.revision, seen));
     } else if (answer.ok) this.checkDone(transaction, answer, seen);
     else {
       this.checkUndone(transaction, answer, seen);
-      if (mark !== null && answer.outcome === "not_applied") {
-        this.#judge.refused(mark, `node ${seen.process.id} answers with ${answer.code}`);
+      if (canary !== null && answer.outcome === "not_applied") {
+        this.#judge.refused(canary, `node ${seen.process.id} answers with ${answer.code}`);
       }
     }
   }
@@ -125,9 +125,9 @@ export class CaseWrites {
     });
   }
 
-  newMark(): string {
-    this.#lastMark++;
-    return `mark ${this.#lastMark}`;
+  newCanary(): string {
+    this.#lastCanary++;
+    return `mark ${this.#lastCanary}`;
   }
 
   // ------------------------------------------------------------------ single writes
@@ -229,10 +229,10 @@ export const impossible = new Set(["conflict", "not_found", "too_large"]);
 
 export const caseRefusals = new Set(["no_leader", "timeout", "overloaded", "no_space", "stale"]);
 
-export const marking = (mark: string): TransactionOperation => ({
+export const putOfCanary = (canary: string): TransactionOperation => ({
   op: "put",
-  key: markPrefix + mark.slice(-1),
-  value: Buffer.from(mark),
+  key: canaryPrefix + canary.slice(-1),
+  value: Buffer.from(canary),
   contentType: null,
 });
 

@@ -428,7 +428,7 @@ const replicaBugs: readonly PlantedBug[] = [
     name: "a replica that differs from the majority is named and goes on",
     aim: "silent-changes",
     file: "server/replica/loop/replica-comparison.ts",
-    find: "    if (own === null || areEqualMarks(own, marks)) return;\n",
+    find: "    if (own === null || areEqualChecksums(own, checksums)) return;\n",
     replace: "    if (at > 0) return;\n",
   },
   {

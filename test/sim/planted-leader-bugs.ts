@@ -18,9 +18,9 @@ const bugs: readonly PlantedBug[] = [
     replace: "",
   },
   {
-    name: "a lost leadership leaves no mark",
+    name: "a lost leadership leaves no penalty",
     file: leaderChoice,
-    find: "? ranks.marked : ranks.fit",
+    find: "? ranks.penalized : ranks.fit",
     replace: "? ranks.fit : ranks.fit",
   },
   {

@@ -75,17 +75,17 @@ for (const [start, expected] of releasedSums) {
         ...scene.commandEntry(drawnCommand(random)),
         timeMs: 1.8e12 + at,
       }));
-      const marks = entries.map((entry) => {
+      const outcomes = entries.map((entry) => {
         const result = scene.store.apply(entry);
         if (entry.index % 300 === 0) scene.store.flush();
-        return [result, scene.store.stateMark, scene.store.digest()];
+        return [result, scene.store.stateChecksum, scene.store.digest()];
       });
       scene.store.flush();
       const log = Buffer.alloc(1 << 20);
       encodeRun(entries, { offset: 64, salt: 0xfedcba98, chain: 0x87654321, syncedOffset: 8 }, log);
       const files = history.segments.map(({ file }) => file.readBytes(0, file.bytes));
       assert.ok(files.length > 1, "a segment is sealed");
-      const parts = [JSON.stringify(marks), log, Buffer.concat(files)];
+      const parts = [JSON.stringify(outcomes), log, Buffer.concat(files)];
       assert.is(parts.map((part) => hex32(crc32(part))).join(" "), expected);
     });
   });

@@ -24,10 +24,10 @@ const put = (key: string, bytes: number): Command => ({
   value: new Uint8Array(bytes),
 });
 
-function chain(stem: string, calls: readonly TransactionCommand[], mark = 0): Command[] {
+function chain(stem: string, calls: readonly TransactionCommand[], fingerprintByte = 0): Command[] {
   const keyOf = (at: number): string => (at === 0 ? stem : partKey(stem, at));
   return calls.map((call, at) => ({
-    ...{ op: "once", requestKey: keyOf(at), fingerprint: new Uint8Array(32).fill(mark) },
+    ...{ op: "once", requestKey: keyOf(at), fingerprint: new Uint8Array(32).fill(fingerprintByte) },
     command: {
       ...{ op: "batch", transactions: [call], failsAfterLarge: true },
       ...{ after: at === 0 ? null : keyOf(at - 1), hasNext: at + 1 < calls.length },

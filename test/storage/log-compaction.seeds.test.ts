@@ -18,7 +18,7 @@ import {
 } from "./log-scene.ts";
 import { seeded } from "./memory-disk.ts";
 
-test("compaction drops whole segments and nothing behind its mark", () => {
+test("compaction drops whole segments and nothing behind its index", () => {
   const { disk, log } = filled(300);
   const filesBefore = disk.list(directory).length;
   log.compact(index(150));
@@ -70,7 +70,7 @@ test("the segment that is written to stays", () => {
   assert.is(openedLog(disk, 300).lastIndex, 301);
 });
 
-test("every entry behind the mark of a size fits into it", () => {
+test("every entry behind the index for a size fits into it", () => {
   const { disk, log } = filled(300);
   const room = disk.bytes(`${directory}/${disk.list(directory)[0]}`).byteLength * 2;
   const last = log.lastBeyond(room);

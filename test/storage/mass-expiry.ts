@@ -60,7 +60,7 @@ export function expireAll(scene: Scene, scale: number, UsedApplier: typeof Appli
       checkpointBytesMax: Infinity,
       foundRoom: () => {},
     },
-    marks: { note: () => {} },
+    checksums: { note: () => {} },
     answer: () => {},
     synced: () => {},
   } as unknown as ApplierOptions);

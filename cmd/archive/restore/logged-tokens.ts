@@ -1,7 +1,7 @@
 /** Finds the tokens that were made after a base. It only reads the log, so a refusal need not wait for the replay. */
 
 import { Buffer } from "node:buffer";
-import { closedMark, tokenQueue } from "../../../server/api/access/token-table.ts";
+import { closedSentinel, tokenQueue } from "../../../server/api/access/token-table.ts";
 import type { LogEntry } from "../../../server/raft/entry.ts";
 import { decodeCommand } from "../../../server/state/commands/command-codec.ts";
 import {
@@ -21,7 +21,9 @@ function madeTokenIn({ kind, data }: LogEntry): string | null {
   const command = decodeCommand(data, commandHeaderBytes);
   if (command.op !== "transaction") return null;
   const queues = command.then.flatMap((each) => (each.op === "join" ? each.key : []));
-  const queue = queues.find((key) => key.startsWith(queueStart) && key !== tokenQueue(closedMark));
+  const queue = queues.find(
+    (key) => key.startsWith(queueStart) && key !== tokenQueue(closedSentinel),
+  );
   return queue?.slice(queueStart.length) ?? null;
 }
 

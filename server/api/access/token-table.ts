@@ -36,7 +36,7 @@ export const tokenQueue = (id: string): Queue => `token/${id}`;
  * The row with this id is no token. It keeps a cluster closed: before the first token, and when the last one
  * has expired. So nodes that join later do not take it for a cluster without tokens, which is open.
  */
-export const closedMark = "closed";
+export const closedSentinel = "closed";
 
 export const tokenKeyStart = queuePrefix(tokenQueue("")).slice(0, -1);
 
@@ -205,8 +205,8 @@ export class TokenTable {
   }
 
   /** Whether the cluster stays closed without any token. */
-  get hasClosedMark(): boolean {
-    return this.#unreadable.has(closedMark);
+  get hasClosedSentinel(): boolean {
+    return this.#unreadable.has(closedSentinel);
   }
 
   /** Whether a token exists that this version can read. */

@@ -15,7 +15,7 @@ import { groupedBy } from "../../state/commands/grouped.ts";
 import { compareKeys } from "../../state/commands/key-range.ts";
 import { rowOfJson, type JsonRow } from "../../store/format/json-row.ts";
 import type { IndexQuery, IndexStatus } from "../../store/indexes.ts";
-import { foreignPlace, markOf } from "./places.ts";
+import { foreignPlace, placePrefixOf } from "./places.ts";
 import { compareDefinitions } from "./replica-indexes.ts";
 
 /** `all` has the statuses of all shards. The result has one status for each definition. */
@@ -66,10 +66,10 @@ export function mergedIndexRows(shards: AllShards, query: IndexQuery, call: Arri
   return {
     async count({ from }) {
       // A count that continues at the beginning of a shard has no place that the shard could check.
-      const mark = markOf(query, "merged count");
-      if (from?.startsWith(mark) === false) return foreignPlace;
-      const part = await mergedCount(shards, call, from?.slice(mark.length));
-      return part.ok && part.next !== undefined ? { ...part, next: mark + part.next } : part;
+      const placePrefix = placePrefixOf(query, "merged count");
+      if (from?.startsWith(placePrefix) === false) return foreignPlace;
+      const part = await mergedCount(shards, call, from?.slice(placePrefix.length));
+      return part.ok && part.next !== undefined ? { ...part, next: placePrefix + part.next } : part;
     },
     async list(options) {
       const { after = null, limit = defaultLimits.listRowsDefault, reverse = false } = options;

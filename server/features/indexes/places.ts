@@ -14,7 +14,7 @@ import type { IndexQuery } from "../../store/indexes.ts";
 export type PlaceUse = "ascending" | "descending" | "count" | "merged count";
 
 /** The beginning of all places of a query. */
-export function markOf(query: IndexQuery, use: PlaceUse): string {
+export function placePrefixOf(query: IndexQuery, use: PlaceUse): string {
   const { prefix, fields, flat, equals, start, end } = query;
   const text = JSON.stringify([use, prefix, fields, flat, equals, start, end]);
   return shardHash(text).toString(16).padStart(8, "0");
@@ -26,10 +26,10 @@ export const foreignPlace: Failure = badRequest(
 );
 
 /** Converts between the places of a query and the keys of the entries of the index `id`. */
-export function placesIn(id: number, { equals }: IndexQuery, mark: string) {
+export function placesIn(id: number, { equals }: IndexQuery, placePrefix: string) {
   const fixed = entryRange(id, { equals }).start;
   return {
-    placeOf: (entry: string): string => mark + entry.slice(fixed.length),
-    entryAt: (place: string): string => fixed + place.slice(mark.length),
+    placeOf: (entry: string): string => placePrefix + entry.slice(fixed.length),
+    entryAt: (place: string): string => fixed + place.slice(placePrefix.length),
   };
 }

@@ -43,7 +43,7 @@ import type {
 } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";
 import { definitionText, limitTexts, progressText } from "./index-text.ts";
-import { foreignPlace, markOf, placesIn } from "./places.ts";
+import { foreignPlace, placePrefixOf, placesIn } from "./places.ts";
 
 export interface ReplicaIndexesOptions extends Pick<Store, "list" | "count"> {
   readonly write: (
@@ -146,10 +146,10 @@ export class ReplicaIndexes implements IndexPort {
   }
 
   async rows(query: IndexQuery, { after = null, ...options }: IndexRowsOptions) {
-    const mark = markOf(query, options.reverse === true ? "descending" : "ascending");
-    if (after?.startsWith(mark) === false) return foreignPlace;
+    const placePrefix = placePrefixOf(query, options.reverse === true ? "descending" : "ascending");
+    if (after?.startsWith(placePrefix) === false) return foreignPlace;
     return this.#whileReady(query, options, async (id, entries) => {
-      const { placeOf, entryAt } = placesIn(id, query, mark);
+      const { placeOf, entryAt } = placesIn(id, query, placePrefix);
       const page = await this.#options.list({
         ...options,
         ...entries,
@@ -166,11 +166,11 @@ export class ReplicaIndexes implements IndexPort {
   }
 
   async count(query: IndexQuery, options: IndexCountOptions) {
-    const mark = markOf(query, "count");
-    const { from = mark } = options;
-    if (!from.startsWith(mark)) return foreignPlace;
+    const placePrefix = placePrefixOf(query, "count");
+    const { from = placePrefix } = options;
+    if (!from.startsWith(placePrefix)) return foreignPlace;
     return this.#whileReady(query, options, async (id, entries) => {
-      const { placeOf, entryAt } = placesIn(id, query, mark);
+      const { placeOf, entryAt } = placesIn(id, query, placePrefix);
       const part = await this.#options.count({ ...options, ...entries, from: entryAt(from) });
       return part.ok && part.next !== undefined ? { ...part, next: placeOf(part.next) } : part;
     });

@@ -52,11 +52,11 @@ import {
   replacementObstacle,
   withDeletion,
   withDrain,
-  withDrainMark,
+  withDrainState,
   withMaintenance,
   withNewKeyspace,
   withoutFormerMembers,
-  withReplacementMark,
+  withReplacementState,
   withSettings,
 } from "./placement/decisions.ts";
 import type { ClusterSurvey } from "./health/default-survey.ts";
@@ -387,7 +387,7 @@ export class ClusterKeyspaces implements KeyspacePort {
       const node = this.#hasFeature ? nodeIn(this.topology(), id) : undefined;
       return {
         ok: true,
-        catalog: node ? withReplacementMark(catalog, node, incarnation) : catalog,
+        catalog: node ? withReplacementState(catalog, node, incarnation) : catalog,
       };
     };
     // A member that has not started has no directory, and its successor has the same empty incarnation.
@@ -400,13 +400,15 @@ export class ClusterKeyspaces implements KeyspacePort {
     return answer;
   }
 
-  /** Calls `change` if there is no obstacle. The check and `mark` are one plan. */
+  /** Calls `change` if there is no obstacle. The check and `decision` are one plan. */
   async #checked(
     obstacle: () => Failure | null,
-    mark: Decision,
+    decision: Decision,
     change: () => Promise<MembersAnswer>,
   ): Promise<MembersAnswer> {
-    const checked = await this.#plan((newest, topology) => obstacle() ?? mark(newest, topology));
+    const checked = await this.#plan(
+      (newest, topology) => obstacle() ?? decision(newest, topology),
+    );
     // If group 0 takes no writes, as with a full disk, it takes no plan either, and the change may be the remedy.
     if (!checked.ok && ["conflict", "overloaded"].includes(checked.code)) return checked;
     const failure = checked.ok ? null : obstacle();
@@ -465,7 +467,7 @@ export class ClusterKeyspaces implements KeyspacePort {
   /** A record would bring the feature into force, so a cluster without keyspaces gets none. */
   #marked(catalog: Catalog, id: NodeId, isDrained: boolean): CatalogAnswer {
     const node = this.#hasFeature ? nodeIn(this.topology(), id) : undefined;
-    return { ok: true, catalog: node ? withDrainMark(catalog, node, isDrained) : catalog };
+    return { ok: true, catalog: node ? withDrainState(catalog, node, isDrained) : catalog };
   }
 
   #removalObstacle(id: NodeId, isForced: boolean): Failure | null {

@@ -13,7 +13,7 @@ import type { Store } from "../../store/store.ts";
 import { integerOfBytes } from "../../state/commands/integer.ts";
 import type { Row } from "../../state/commands/row.ts";
 import type { Index } from "../../raft/entry.ts";
-import { closedMark, tokenOfKey } from "../../api/access/token-table.ts";
+import { closedSentinel, tokenOfKey } from "../../api/access/token-table.ts";
 import {
   leaseKey,
   leaseOfKey,
@@ -111,7 +111,7 @@ export class StoreSessionLists implements SessionLists {
       return { id, ttlMs: Number(integerOfBytes(value)), remainingMs: ttlMs, ...attached };
     });
     // Without this lease, a cluster that has no token would be open.
-    const leases = all.filter(({ accessToken }) => accessToken !== closedMark);
+    const leases = all.filter(({ accessToken }) => accessToken !== closedSentinel);
     return { ok: true, leases, more: more ? String(all.at(-1)?.id) : null, revision } as const;
   }
 

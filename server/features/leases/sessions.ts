@@ -57,7 +57,7 @@ const ofOne = (failure: Failure): Failure => failedOperationIn(failure)?.cause ?
 
 const queueOf = ({ kind, name }: QueueName): Queue => `${kind}/${name}`;
 
-/** A place in this queue marks a lease as one of the owner. The lease and its mark are made by one entry. */
+/** A place in this queue marks a lease as one of the owner. The lease and its place are made by one entry. */
 const ownerQueue = (owner: string): Queue => `owner/${owner}`;
 
 export class StoreSessions implements SessionPort {

@@ -5,7 +5,7 @@
  *
  *   entries     soon after this node has applied them
  *   position    an append without entries, once in `positionMs`: the last entry that this node has applied
- *   checksums   once in `marksMs`: the state after an entry, which the standby compares with its own
+ *   checksums   once in `checksumsMs`: the state after an entry, which the standby compares with its own
  */
 
 import type { PeerMessage } from "../../protocol/peer-message.ts";
@@ -15,13 +15,13 @@ import { entryBytes, index, type Index, type Term } from "../../raft/entry.ts";
 import type { LogReader } from "../../raft/log-view.ts";
 import type { Append } from "../../raft/message.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
-import { marksMessage, marksOf, type StateMarks } from "./marks.ts";
+import { checksumsMessage, checksumsOf, type StateChecksums } from "./checksums.ts";
 import { SendRate } from "./send-rate.ts";
 
 /** The files of this node that a feed reads. */
 export interface FeedSource {
   readonly log: LogReader;
-  readonly machine: Pick<StateMachine, "applied" | "entryChainMark" | "stateMark">;
+  readonly machine: Pick<StateMachine, "applied" | "entryChainChecksum" | "stateChecksum">;
   /** Gets the errors of the log. They concern the whole node. */
   readonly failed?: ((error: unknown) => void) | undefined;
   /** Whether this node is sick, and gets new entries late or never. Default: false. */
@@ -56,7 +56,7 @@ const pieceBytes = 64 << 10;
 const positionMs = 1_000;
 /** After an entry, the feed waits for more. Each message costs the source and the standby some work. */
 const gatherMs = 20;
-const marksMs = 60_000;
+const checksumsMs = 60_000;
 
 const nothing = (): void => {};
 
@@ -66,11 +66,11 @@ export class Feed {
   #sent: Index;
   #sentTerm: Term;
   #positionMs = -Infinity;
-  #marksMs = -Infinity;
+  #checksumsMs = -Infinity;
   /** The last time at which the standby had been sent all entries. Null: never. */
   #completeMs: number | null = null;
   /** Checksums that follow the entries up to their index. */
-  #marks: StateMarks | null = null;
+  #checksums: StateChecksums | null = null;
   #end: FeedEnd | null = null;
   /** The connection waits for a message. */
   #done: ((fed: Fed) => void) | null = null;
@@ -147,11 +147,15 @@ export class Feed {
     const { machine, log, isFailing } = this.#options.source;
     const { appliedIndex } = machine.applied;
     const nowMs = this.#options.clock.monotonicMs();
-    if (this.#marks === null && nowMs - this.#marksMs >= marksMs && appliedIndex >= this.#sent) {
-      this.#marksMs = nowMs;
-      this.#marks = marksOf(machine);
+    if (
+      this.#checksums === null &&
+      nowMs - this.#checksumsMs >= checksumsMs &&
+      appliedIndex >= this.#sent
+    ) {
+      this.#checksumsMs = nowMs;
+      this.#checksums = checksumsOf(machine);
     }
-    const through = this.#marks?.index ?? appliedIndex;
+    const through = this.#checksums?.index ?? appliedIndex;
     if (this.#sent < through) {
       if (log.firstIndex > this.#sent + 1) {
         return { type: "end", detail: `the log no longer has entry ${this.#sent + 1}` };
@@ -160,9 +164,9 @@ export class Feed {
       if (entries === null) return { type: "end", detail: "the source cannot read its log" };
       return this.#append(entries, appliedIndex);
     }
-    const marks = this.#marks;
-    this.#marks = null;
-    if (marks !== null) return marksMessage(marks);
+    const checksums = this.#checksums;
+    this.#checksums = null;
+    if (checksums !== null) return checksumsMessage(checksums);
     if (isFailing?.()) return { type: "end", detail: "the source is sick, and falls behind" };
     return nowMs - this.#positionMs >= positionMs ? this.#append([], appliedIndex) : null;
   }

@@ -15,7 +15,7 @@ import {
 } from "../../store/standby.ts";
 import { Copies, CopyFeed, type CopyPart } from "./copy-feed.ts";
 import { Feed, type Fed, type FeedSource } from "./feed.ts";
-import { suspendedMessage } from "./marks.ts";
+import { suspendedMessage } from "./checksums.ts";
 
 export interface FollowersOptions {
   readonly clock: Clock;

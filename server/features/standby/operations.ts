@@ -37,7 +37,7 @@ import {
 } from "../../store/standby.ts";
 
 /** A parameter that is a switch. It takes any value, as in 1.4.0. */
-const mark = (text: string) => optionalField(v.unknown(), text);
+const switchField = (text: string) => optionalField(v.unknown(), text);
 
 const isSet = (value: unknown): boolean =>
   typeof value === "string" && !/^(?:false|0|no|off)$/i.test(value);
@@ -118,8 +118,8 @@ const readLog = operation({
   summary: "For standbys: describes the cluster or, with `after`, streams its entries",
   route: "GET /v1/log",
   query: {
-    newest: mark("The revision includes all writes that were acknowledged before."),
-    state: mark("For archivers: adds the hashes, the time of the log and the keyspaces."),
+    newest: switchField("The revision includes all writes that were acknowledged before."),
+    state: switchField("For archivers: adds the hashes, the time of the log and the keyspaces."),
     after: optionalField(wholeNumber, "Stream the entries after this one."),
     term: streamParameter({ type: "integer", minimum: 0 }, "The term of that entry."),
     ...streamParameters,
@@ -292,9 +292,11 @@ export const promoteStandby = operation({
   summary: "On a standby: makes it a cluster of its own",
   route: "POST /v1/standby/promote",
   query: {
-    force: mark("Promote even if the source still answers, or keyspaces are missing."),
-    acceptMissing: mark("Promote even if keyspaces are missing, but not if the source answers."),
-    acceptLoss: mark("Promote even if messages between shards may be lost or count twice."),
+    force: switchField("Promote even if the source still answers, or keyspaces are missing."),
+    acceptMissing: switchField(
+      "Promote even if keyspaces are missing, but not if the source answers.",
+    ),
+    acceptLoss: switchField("Promote even if messages between shards may be lost or count twice."),
   },
   answer: plainKind("The new cluster.", promotedJson),
   run: ({ operations }, { force, acceptMissing, acceptLoss }) =>

@@ -15,7 +15,7 @@ export interface StandbyReplica {
   receive(from: NodeId, message: PeerMessage, incarnation: string): void;
   readonly leadership: { readonly term: number };
   readonly info: { readonly commitIndex: Index };
-  readonly machine: Pick<StateMachine, "applied" | "entryChainMark" | "stateMark">;
+  readonly machine: Pick<StateMachine, "applied" | "entryChainChecksum" | "stateChecksum">;
 }
 
 export interface StandbyOptions {

@@ -32,14 +32,14 @@ import {
   type LogEntry,
 } from "../../raft/entry.ts";
 import { featuresOfRelease } from "../../state/keys/known-features.ts";
-import { areEqualMarks } from "../../replica/loop/replica-comparison.ts";
+import { areEqualChecksums } from "../../replica/loop/replica-comparison.ts";
 import { missingFeatures } from "../../replica/members/features.ts";
 import { AgeQuestions } from "./age-questions.ts";
 import type { Fed } from "./feed.ts";
 import type { Append } from "../../raft/message.ts";
 import type { StandbyState } from "../../store/standby.ts";
 import { DeliveryWindow, withoutCommitted, type Bulk } from "./delivery-window.ts";
-import { marksOf, readMarks, readSuspended, type StateMarks } from "./marks.ts";
+import { checksumsOf, readChecksums, readSuspended, type StateChecksums } from "./checksums.ts";
 import type { StandbyReplica, StandbyOptions, StandbyStatus } from "./standby-options.ts";
 import {
   connectionFailure,
@@ -75,7 +75,7 @@ export class Standby implements Network {
   /** The newest term that the node has been sent. */
   #newestTerm = term(1);
   /** Checksums of the source that wait until the node has applied their entry. Nothing is read before. */
-  #marks: StateMarks | null = null;
+  #checksums: StateChecksums | null = null;
   #problem: string | null = null;
   /** Problems since the last connection. Each is logged once, because each retry repeats it. */
   readonly #logged = new Set<string>();
@@ -306,7 +306,7 @@ export class Standby implements Network {
     const connection = this.#connection;
     this.#connection = null;
     this.#window.clear();
-    this.#marks = null;
+    this.#checksums = null;
     connection?.stream?.close();
     if (problem === null) return;
     if (!this.#logged.has(problem)) this.#options.log.warn(problem);
@@ -323,7 +323,7 @@ export class Standby implements Network {
     const connection = this.#connection;
     const stream = connection?.stream;
     if (!connection || !stream || connection.isReading || connection.isPaced) return;
-    if (this.#window.isFull || this.#marks !== null || isWaiting(connection)) return;
+    if (this.#window.isFull || this.#checksums !== null || isWaiting(connection)) return;
     connection.isReading = true;
     connection.waitsSinceMs = this.#options.clock.monotonicMs();
     stream.next((fed) => {
@@ -387,7 +387,7 @@ export class Standby implements Network {
   #takeNotice(body: Uint8Array): void {
     const suspendedAt = readSuspended(body);
     if (suspendedAt === null) {
-      this.#marks = readMarks(body);
+      this.#checksums = readChecksums(body);
       return;
     }
     this.#sourceIndex = suspendedAt;
@@ -441,11 +441,11 @@ export class Standby implements Network {
 
   /** Compares the checksums of the source when this node has applied their entry. */
   #compare(replica: StandbyReplica): void {
-    const marks = this.#marks;
-    if (marks === null || replica.machine.applied.appliedIndex < marks.index) return;
-    this.#marks = null;
-    const own = marksOf(replica.machine);
-    if (own.index === marks.index && !areEqualMarks(own, marks)) {
+    const checksums = this.#checksums;
+    if (checksums === null || replica.machine.applied.appliedIndex < checksums.index) return;
+    this.#checksums = null;
+    const own = checksumsOf(replica.machine);
+    if (own.index === checksums.index && !areEqualChecksums(own, checksums)) {
       this.#disconnect(
         `the state of this node differs from that of the source at entry ${own.index}`,
       );

@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer";
 import { hashOf, idIn, isTokenId, newTokenText } from "../../api/access/token-text.ts";
 import {
-  closedMark,
+  closedSentinel,
   tokenBytes,
   tokenNameForm,
   tokenQueue,
@@ -120,9 +120,9 @@ export class StoreTokens implements TokenPort {
   /** Makes the cluster ask for tokens before there is one. Repeated calls do nothing. */
   async close(): Promise<Failure | null> {
     const value = new Uint8Array();
-    const join = { op: "join", key: tokenQueue(closedMark), value, lease: null } as const;
-    const mark = { ...join, ttlMs: ttlMsMax, waits: false };
-    const answer = await this.#store.transact(transactionOf([], mark));
+    const join = { op: "join", key: tokenQueue(closedSentinel), value, lease: null } as const;
+    const sentinel = { ...join, ttlMs: ttlMsMax, waits: false };
+    const answer = await this.#store.transact(transactionOf([], sentinel));
     return answer.ok ? null : answer;
   }
 

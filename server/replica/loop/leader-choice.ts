@@ -2,7 +2,7 @@
  * Keeps the leader of a group away from nodes that would lead badly. `default` and all shards use it. Each node has a *rank*:
  *
  *   fit       none of the following
- *   marked    it has lost the leadership through a fault, and its quiet time has not passed (`leader-marks.ts`)
+ *   penalized it has lost the leadership through a fault, and its quiet time has not passed (`leader-penalties.ts`)
  *   evicted   an operator keeps leaders off it
  *   sick      it does far worse than its peers (`../condition/node-conditions.ts`)
  *   full      it cannot write, while a majority can (`./space/group-space.ts`)
@@ -12,14 +12,14 @@
  * 3. In an election, a node lets voters of a better rank campaign first.
  *
  * No rule takes away a vote or forbids a campaign. So a node of any rank leads if no other can, and safety does not depend on
- * ranks. Every replica sees each change of the leader, so marks need neither messages nor the disk.
+ * ranks. Every replica sees each change of the leader, so penalties need neither messages nor the disk.
  */
 
 import type { PeerMessage } from "../../protocol/peer-message.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { sicknessText } from "../condition/sickness.ts";
 import type { ReplicaParts } from "./replica-options.ts";
-import { LeaderMarks } from "./leader-marks.ts";
+import { LeaderPenalties } from "./leader-penalties.ts";
 import type { MemberView } from "../members/membership.ts";
 
 export interface LeaderChoiceOptions extends Pick<
@@ -38,7 +38,7 @@ export interface LeaderChoiceOptions extends Pick<
   readonly members: () => Pick<MemberView, "isAnswering" | "isCaughtUp">;
 }
 
-const ranks = { fit: 0, marked: 1, evicted: 2, sick: 3, full: 4 } as const;
+const ranks = { fit: 0, penalized: 1, evicted: 2, sick: 3, full: 4 } as const;
 
 interface KnownLeader {
   readonly id: NodeId;
@@ -52,7 +52,7 @@ const pauseTimeoutsMax = 64;
 
 export class LeaderChoice {
   readonly #options: LeaderChoiceOptions;
-  readonly #marks: LeaderMarks;
+  readonly #penalties: LeaderPenalties;
   /** The leader, or the node that led last. */
   #leader: KnownLeader | null = null;
   /** The node that has just handed over. */
@@ -63,7 +63,7 @@ export class LeaderChoice {
 
   constructor(options: LeaderChoiceOptions) {
     this.#options = options;
-    this.#marks = new LeaderMarks(options.limits);
+    this.#penalties = new LeaderPenalties(options.limits);
   }
 
   isFit(id: NodeId): boolean {
@@ -116,7 +116,7 @@ export class LeaderChoice {
     this.#leader = { id, term, hasHandedOver: false, wasDisconnected: false };
     if (before === null || before.id === id) return;
     if (!before.hasHandedOver)
-      this.#mark(before.id, before.wasDisconnected ? "disconnection" : "fault");
+      this.#penalize(before.id, before.wasDisconnected ? "disconnection" : "fault");
     else if (!before.wasDisconnected) this.#former = { id: before.id, sinceMs: nowMs() };
   }
 
@@ -124,7 +124,7 @@ export class LeaderChoice {
     const nowMs = this.#options.nowMs();
     this.#followPlan();
     this.#judgeFormer(nowMs);
-    this.#marks.prolong(this.#hasFault, nowMs);
+    this.#penalties.prolong(this.#hasFault, nowMs);
     this.#leave();
   }
 
@@ -133,10 +133,10 @@ export class LeaderChoice {
     if (this.#isSick(this.#options.self)) this.#leave();
   }
 
-  /** A new plan outranks a mark, because a command waits for the planned leader. */
+  /** A new plan outranks a penalty, because a command waits for the planned leader. */
   #followPlan(): void {
     const planned = this.#options.leaderPlan?.planned() ?? null;
-    if (planned !== null && planned !== this.#planned) this.#marks.forget(planned);
+    if (planned !== null && planned !== this.#planned) this.#penalties.forget(planned);
     this.#planned = planned;
   }
 
@@ -148,12 +148,12 @@ export class LeaderChoice {
     if (!this.#isSick(id) && nowMs - sinceMs < limits.electionTimeoutMs) return;
     this.#former = null;
     const isSilent = raft.role.kind === "leader" && activity.silentMs(id, nowMs) > nowMs - sinceMs;
-    if (isSilent || this.#isSick(id)) this.#mark(id, "fault");
+    if (isSilent || this.#isSick(id)) this.#penalize(id, "fault");
   }
 
-  #mark(id: NodeId, cause: "fault" | "disconnection"): void {
+  #penalize(id: NodeId, cause: "fault" | "disconnection"): void {
     const { inform, nowMs, raft } = this.#options;
-    const quietMs = this.#marks.add(id, cause, nowMs());
+    const quietMs = this.#penalties.add(id, cause, nowMs());
     if (quietMs > 0 && id === this.#planned && raft.role.kind === "leader")
       inform?.(`the leadership returns to node ${id} after ${quietMs / 1_000} s without a fault`);
   }
@@ -202,6 +202,6 @@ export class LeaderChoice {
     if (groupSpace.isOutOfRoom(id)) return ranks.full;
     if (this.#isSick(id)) return ranks.sick;
     if (leaderPlan?.isEvicted(id)) return ranks.evicted;
-    return this.#marks.has(id, nowMs()) ? ranks.marked : ranks.fit;
+    return this.#penalties.has(id, nowMs()) ? ranks.penalized : ranks.fit;
   }
 }

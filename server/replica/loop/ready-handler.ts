@@ -33,7 +33,7 @@ export interface ReadyHandlerOptions extends Pick<
   | "logTime"
   | "machine"
   | "maintenance"
-  | "marks"
+  | "checksums"
   | "network"
   | "raft"
   | "tracer"
@@ -89,13 +89,14 @@ export class ReadyHandler {
 
   /** Steps 2 and 3, without the sync of the log. Returns false if the disk has no room for term and vote. */
   #write(ready: Ready): boolean {
-    const { raft, logWriter, machine, maintenance, tracer, marks, logTime, sync } = this.#options;
+    const { raft, logWriter, machine, maintenance, tracer, checksums, logTime, sync } =
+      this.#options;
     this.#send(ready.messages);
     if (ready.hardState && !this.#save(ready.hardState)) return false;
     if (ready.snapshot) {
       maintenance.install(ready.snapshot);
       tracer.installed(ready.snapshot.lastIndex);
-      marks.note(machine);
+      checksums.note(machine);
       logTime.observe(machine.applied.appliedTimeMs);
     }
     if (ready.entries.length === 0) return true;

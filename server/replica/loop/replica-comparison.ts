@@ -4,11 +4,11 @@
  * wrong data for ever. So the leader compares all nodes about once a second while there are writes, and every
  * few seconds otherwise:
  *
- *   1. The leader asks every member for its marks (`AppliedMarks`) at an index that it has applied.
+ *   1. The leader asks every member for its checksums (`AppliedChecksums`) at an index that it has applied.
  *   2. Each member answers when it has applied that index.
- *   3. If a majority of the voters has equal marks, every other member that answered *differs*. The leader
+ *   3. If a majority of the voters has equal checksums, every other member that answered *differs*. The leader
  *      names it to all members. They log it and show it in their status.
- *   4. The named member checks the majority's marks against its own. It stops serving, sets its files
+ *   4. The named member checks the majority's checksums against its own. It stops serving, sets its files
  *      aside, and gets everything from the leader, as after damage. A leader that differs does the same,
  *      and another node is elected.
  *
@@ -18,7 +18,7 @@
  * against a node that may be right.
  *
  * A state can go wrong just before it is sent. So the leader also compares at the index of every snapshot that
- * it makes, and sends the snapshot only when a majority has equal marks there. If too few members can answer,
+ * it makes, and sends the snapshot only when a majority has equal checksums there. If too few members can answer,
  * because they are down or need the snapshot themselves, the snapshot is sent after `patience`.
  *
  * The messages are JSON in `ask` messages, which versions without this comparison ignore. An old member
@@ -37,42 +37,42 @@ import { asNotice } from "../../protocol/envelope.ts";
 import { encodeJson, nodeIdShape } from "../../protocol/peer-json.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 
-/** Two checksums of 32 bits as of one index. Equal replicas have equal marks at equal indexes. */
-export interface Marks {
+/** Two checksums of 32 bits as of one index. Equal replicas have equal checksums at equal indexes. */
+export interface Checksums {
   /** Over every entry ever applied, in order. */
   readonly entryChain: number;
   /** Over the state that the entries led to. */
   readonly state: number;
 }
 
-export const areEqualMarks = (a: Marks, b: Marks): boolean =>
+export const areEqualChecksums = (a: Checksums, b: Checksums): boolean =>
   a.entryChain === b.entryChain && a.state === b.state;
 
-/** Maximum entries whose marks are kept. A power of two. At 30,000 entries a second it covers half a second. */
-const markedEntriesMax = 1 << 14;
+/** Maximum entries whose checksums are kept. A power of two. At 30,000 entries a second it covers half a second. */
+const keptEntriesMax = 1 << 14;
 
-/** The marks after each of the newest entries, so that a member can be asked about an index that has passed. */
-export class AppliedMarks {
-  readonly #entryChain = new Uint32Array(markedEntriesMax);
-  readonly #state = new Uint32Array(markedEntriesMax);
-  /** The marks from `#first` to `#last` are known, but at most the last `markedEntriesMax` of them. */
+/** The checksums after each of the newest entries, so that a member can be asked about an index that has passed. */
+export class AppliedChecksums {
+  readonly #entryChain = new Uint32Array(keptEntriesMax);
+  readonly #state = new Uint32Array(keptEntriesMax);
+  /** The checksums from `#first` to `#last` are known, but at most the last `keptEntriesMax` of them. */
   #first = 0;
   #last = -1;
 
   /** Called after each entry, and after a snapshot has replaced the state. */
-  note({ applied, entryChainMark, stateMark }: StateMachine): void {
+  note({ applied, entryChainChecksum, stateChecksum }: StateMachine): void {
     const at = applied.appliedIndex;
     if (at !== this.#last + 1) this.#first = at;
     this.#last = at;
-    this.#entryChain[at % markedEntriesMax] = entryChainMark;
-    this.#state[at % markedEntriesMax] = stateMark;
+    this.#entryChain[at % keptEntriesMax] = entryChainChecksum;
+    this.#state[at % keptEntriesMax] = stateChecksum;
   }
 
   /** Null if the entry is not applied yet, or was applied too long ago. */
-  at(applied: Index): Marks | null {
-    const first = Math.max(this.#first, this.#last - markedEntriesMax + 1);
+  at(applied: Index): Checksums | null {
+    const first = Math.max(this.#first, this.#last - keptEntriesMax + 1);
     if (applied > this.#last || applied < first) return null;
-    const slot = applied % markedEntriesMax;
+    const slot = applied % keptEntriesMax;
     return { entryChain: this.#entryChain[slot] ?? 0, state: this.#state[slot] ?? 0 };
   }
 }
@@ -84,7 +84,7 @@ export class ReplicaDiffers extends Error {
 
 export interface ReplicaComparisonOptions extends Pick<
   ReplicaParts,
-  "marks" | "network" | "raft" | "self" | "warn"
+  "checksums" | "network" | "raft" | "self" | "warn"
 > {
   readonly limits: Pick<Limits, "compareMs">;
   readonly clock: Pick<Clock, "monotonicMs">;
@@ -96,8 +96,8 @@ export interface ReplicaComparisonOptions extends Pick<
 interface Verdict {
   readonly kind: "verdict";
   readonly index: Index;
-  /** Marks of the majority; null if there is no majority. */
-  readonly marks: Marks | null;
+  /** Checksums of the majority; null if there is no majority. */
+  readonly marks: Checksums | null;
   /** Members that differ from the majority, or from each other if there is none. */
   readonly differing: readonly NodeId[];
 }
@@ -107,10 +107,11 @@ interface Question {
   readonly index: Index;
 }
 
+/** On the wire, this message and the checksums in all messages are named `marks`. */
 interface Reply {
   readonly kind: "marks";
   readonly index: Index;
-  readonly marks: Marks;
+  readonly marks: Checksums;
   /**
    * The last verdict that the sender has received names members, so the sender needs a new verdict. The leader cannot know
    * that, because verdicts get lost and leaders change.
@@ -124,7 +125,7 @@ type Message = Verdict | Question | Reply;
 interface Comparison {
   readonly index: Index;
   readonly startMs: number;
-  readonly marks: Map<NodeId, Marks>;
+  readonly checksums: Map<NodeId, Checksums>;
   /** The members have been told what was found. */
   isTold: boolean;
   /** A member waits for the verdict, even if this node has found nothing new. */
@@ -208,10 +209,10 @@ export class ReplicaComparison {
     const nowMs = clock.monotonicMs();
     if (snapshot === null) this.#snapshot = null;
     else if (compareMs !== Infinity && (!this.#snapshot || this.#snapshotIndex !== snapshot)) {
-      // On a full disk, a snapshot may be older than all marks. The applied state was built from it.
+      // On a full disk, a snapshot may be older than all checksums. The applied state was built from it.
       const comparison = this.#start(snapshot, nowMs) ?? this.#start(raft.log.appliedIndex, nowMs);
       this.#snapshotIndex = snapshot;
-      this.#snapshot = must(comparison, "the newest applied entry has marks");
+      this.#snapshot = must(comparison, "the newest applied entry has checksums");
     }
     for (const comparison of this.#comparisons) {
       if (!comparison.isTold && nowMs - comparison.startMs >= patience * compareMs)
@@ -229,19 +230,19 @@ export class ReplicaComparison {
     this.#reply();
   }
 
-  /** On the leader: handles the marks of a member. */
+  /** On the leader: handles the checksums of a member. */
   heard(from: NodeId, reply: Reply): void {
     const comparison = this.#comparisons.find((each) => each.index === reply.index);
     if (!comparison) return;
-    comparison.marks.set(from, reply.marks);
+    comparison.checksums.set(from, reply.marks);
     comparison.isAwaited ||= reply.isDoubted;
     this.#judge(comparison);
   }
 
   /** Returns null if this node has applied the index too long ago. */
   #start(at: Index, nowMs: number): Comparison | null {
-    const { self, marks } = this.#options;
-    const own = marks.at(at);
+    const { self, checksums } = this.#options;
+    const own = checksums.at(at);
     if (own === null) return null;
     this.#startedMs = nowMs;
     this.#comparedIndex = at;
@@ -249,7 +250,7 @@ export class ReplicaComparison {
     const comparison = {
       index: at,
       startMs: nowMs,
-      marks: answers,
+      checksums: answers,
       isTold: false,
       isAwaited: false,
     };
@@ -262,10 +263,10 @@ export class ReplicaComparison {
   /** Answers as soon as the index is applied. What was applied too long ago cannot be compared. */
   #reply(): void {
     const question = this.#question;
-    const { raft, marks, network } = this.#options;
+    const { raft, checksums, network } = this.#options;
     if (question === null || question.index > raft.log.appliedIndex) return;
     this.#question = null;
-    const own = marks.at(question.index);
+    const own = checksums.at(question.index);
     if (own === null) return;
     const isDoubted = this.#differing.length > 0;
     const reply: Reply = { kind: "marks", index: question.index, marks: own, isDoubted };
@@ -273,12 +274,13 @@ export class ReplicaComparison {
     network.flush();
   }
 
-  /** The marks that most voters have, if enough of them have answered. */
-  #majorityIn(comparison: Comparison): Marks | undefined {
+  /** The checksums that most voters have, if enough of them have answered. */
+  #majorityIn(comparison: Comparison): Checksums | undefined {
     const voting = voters(this.#options.raft.configuration);
-    return [...comparison.marks.values()].find(
-      (marks) =>
-        2 * equalTo(comparison, marks).filter((id) => voting.includes(id)).length > voting.length,
+    return [...comparison.checksums.values()].find(
+      (checksums) =>
+        2 * equalTo(comparison, checksums).filter((id) => voting.includes(id)).length >
+        voting.length,
     );
   }
 
@@ -291,7 +293,7 @@ export class ReplicaComparison {
     const differing = configuration.members
       .map(({ id }) => id)
       .filter((id) => {
-        if (comparison.marks.has(id)) return !equal.includes(id);
+        if (comparison.checksums.has(id)) return !equal.includes(id);
         // A member that has not answered keeps the verdict that it has.
         return !this.#isUndecided && this.#differing.includes(id);
       });
@@ -318,15 +320,17 @@ export class ReplicaComparison {
     });
   }
 
-  /** Whether all voters that have answered have equal marks. */
+  /** Whether all voters that have answered have equal checksums. */
   #isUnanimous(comparison: Comparison): boolean {
     const answered = this.#votersIn(comparison);
-    const marks = answered[0] === undefined ? undefined : comparison.marks.get(answered[0]);
-    return marks === undefined || answered.every((id) => equalTo(comparison, marks).includes(id));
+    const checksums = answered[0] === undefined ? undefined : comparison.checksums.get(answered[0]);
+    return (
+      checksums === undefined || answered.every((id) => equalTo(comparison, checksums).includes(id))
+    );
   }
 
-  #votersIn({ marks }: Comparison): NodeId[] {
-    return voters(this.#options.raft.configuration).filter((id) => marks.has(id));
+  #votersIn({ checksums }: Comparison): NodeId[] {
+    return voters(this.#options.raft.configuration).filter((id) => checksums.has(id));
   }
 
   #conclude(comparison: Comparison, verdict: Verdict): void {
@@ -339,15 +343,15 @@ export class ReplicaComparison {
   }
 
   /** Takes the verdict of the leader, which may be this node. */
-  accept({ index: at, marks, differing }: Verdict): void {
+  accept({ index: at, marks: checksums, differing }: Verdict): void {
     const { self, warn } = this.#options;
-    if (!isSame(this.#differing, differing)) warn(sentence(at, differing, marks !== null));
+    if (!isSame(this.#differing, differing)) warn(sentence(at, differing, checksums !== null));
     this.#differing = differing;
-    this.#isUndecided = marks === null;
-    if (marks === null || !differing.includes(self)) return;
+    this.#isUndecided = checksums === null;
+    if (checksums === null || !differing.includes(self)) return;
     // A snapshot may have replaced the state that the verdict is about.
-    const own = this.#options.marks.at(at);
-    if (own === null || areEqualMarks(own, marks)) return;
+    const own = this.#options.checksums.at(at);
+    if (own === null || areEqualChecksums(own, checksums)) return;
     throw new ReplicaDiffers(`its state at entry ${at} differs from the majority's`);
   }
 
@@ -374,9 +378,9 @@ function sentence(at: Index, differing: readonly NodeId[], isDecided: boolean): 
   );
 }
 
-/** Members that answered with these marks. */
-const equalTo = ({ marks }: Comparison, wanted: Marks): NodeId[] =>
-  [...marks].filter(([, other]) => areEqualMarks(wanted, other)).map(([id]) => id);
+/** Members that answered with these checksums. */
+const equalTo = ({ checksums }: Comparison, wanted: Checksums): NodeId[] =>
+  [...checksums].filter(([, other]) => areEqualChecksums(wanted, other)).map(([id]) => id);
 
 const isSame = (a: readonly NodeId[], b: readonly NodeId[]): boolean =>
   a.length === b.length && a.every((id) => b.includes(id));
@@ -389,9 +393,9 @@ function encodeMessage(message: Message): Uint8Array {
 
 const indexShape = v.custom<Index>(isCount);
 
-const marksShape = v.pipe(
+const checksumsShape = v.pipe(
   v.object({ history: v.custom<number>(isCount), state: v.custom<number>(isCount) }),
-  v.transform(({ history, state }): Marks => ({ entryChain: history, state })),
+  v.transform(({ history, state }): Checksums => ({ entryChain: history, state })),
 );
 
 export const comparisonMessageShape = v.variant("kind", [
@@ -399,13 +403,13 @@ export const comparisonMessageShape = v.variant("kind", [
   v.object({
     kind: v.literal("marks"),
     index: indexShape,
-    marks: marksShape,
+    marks: checksumsShape,
     isDoubted: v.fallback(v.boolean(), false),
   }),
   v.object({
     kind: v.literal("verdict"),
     index: indexShape,
-    marks: v.fallback(v.nullable(marksShape), null),
+    marks: v.fallback(v.nullable(checksumsShape), null),
     differing: v.array(nodeIdShape),
   }),
 ]);

@@ -25,7 +25,7 @@ import type { GroupSpace } from "./space/group-space.ts";
 import type { Quota } from "./space/quota.ts";
 import type { Freshness } from "./freshness.ts";
 import type { LogTime } from "./log-time.ts";
-import type { AppliedMarks, ReplicaComparison } from "./replica-comparison.ts";
+import type { AppliedChecksums, ReplicaComparison } from "./replica-comparison.ts";
 import type { PeerActivity } from "../condition/peer-activity.ts";
 import type { PendingWrites } from "./pending-writes.ts";
 import type { Maintenance } from "../snapshots/maintenance.ts";
@@ -101,7 +101,7 @@ export interface ReplicaParts extends ReplicaOptions {
   readonly quota: Quota;
   readonly freshness: Freshness;
   readonly logTime: LogTime;
-  readonly marks: AppliedMarks;
+  readonly checksums: AppliedChecksums;
   readonly writes: PendingWrites;
   readonly comparison: ReplicaComparison;
   readonly maintenance: Maintenance;

@@ -20,7 +20,7 @@ export type JsonObject = Readonly<Record<string, unknown>>;
 export const depthMax = 64;
 
 const double = new DataView(new ArrayBuffer(8));
-/** It ignores a byte order mark, which some editors write. */
+/** It ignores a byte order placePrefix, which some editors write. */
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 
 export function encodeField(value: FieldValue): string {
@@ -30,7 +30,7 @@ export function encodeField(value: FieldValue): string {
 }
 
 /** The common beginning of all encoded values with the type of `value`. */
-export const typeMarkOf = (value: FieldValue): string => encodeField(value).charAt(0);
+export const typePrefixOf = (value: FieldValue): string => encodeField(value).charAt(0);
 
 function encodeNumber(value: number): string {
   // Adding 0 turns -0 into 0.

@@ -9,7 +9,7 @@ import { afterPrefix, type KeyRange } from "../commands/key-range.ts";
 import { noBytes, type Row } from "../commands/row.ts";
 import { RowsLayer } from "../rows/rows-layer.ts";
 import type { Rows, ScanOptions } from "../rows/rows.ts";
-import { encodeField, typeMarkOf } from "./field-encoding.ts";
+import { encodeField, typePrefixOf } from "./field-encoding.ts";
 import { entriesPrefix, idOfEntry, indexRowsPrefix, keyOfEntry } from "./index-rows.ts";
 import { mayHaveDeadEntries } from "./removed-keys.ts";
 
@@ -24,7 +24,7 @@ export interface FieldSelection {
 export function entryRange(id: number, { equals, start, end }: FieldSelection): KeyRange {
   const fixed = entriesPrefix(id) + equals.map(encodeField).join("");
   const bound = start === undefined ? end : start;
-  const all = bound === undefined ? fixed : fixed + typeMarkOf(bound);
+  const all = bound === undefined ? fixed : fixed + typePrefixOf(bound);
   return {
     start: start === undefined ? all : fixed + encodeField(start),
     end: end === undefined ? afterPrefix(all) : fixed + encodeField(end),

@@ -34,7 +34,7 @@ import {
   requestQueues,
   shortLife,
   type RequestLife,
-  type RequestMark,
+  type RequestPosition,
   type RequestQueue,
   type RequestRecord,
   type RequestStore,
@@ -172,7 +172,7 @@ function summaryOf(result: TransactionCommandResult, number: number): LargeResul
   return { op: "large", revision, succeeded, hasWrites: !results.every(isReadOperation), number };
 }
 
-type Predecessor = Pick<RequestMark, "number" | "bytesEver">;
+type Predecessor = Pick<RequestPosition, "number" | "bytesEver">;
 
 export const emptyAt = (number: number): Predecessor => ({ number, bytesEver: 0 });
 

@@ -57,7 +57,7 @@ export const numberAtIndex = ({ base }: RequestQueue, index: number): number =>
 /** The id of the queue that has the record with this number. */
 export const queueIdOf = (number: number): number => Math.floor(number / queueNumbers);
 
-export interface RequestMark {
+export interface RequestPosition {
   /** The records of a queue have consecutive numbers. A number is never used twice. */
   readonly number: number;
   /** Log time of the request's entry. */
@@ -66,7 +66,7 @@ export interface RequestMark {
   readonly bytesEver: number;
 }
 
-export interface RequestRecord extends RequestMark {
+export interface RequestRecord extends RequestPosition {
   /** Empty in the record of a large result. No request has an empty key. */
   readonly key: string;
   /** Hash of the request. It detects another request with an equal key. */
@@ -77,8 +77,8 @@ export interface RequestRecord extends RequestMark {
 
 /** Both methods return null if the queue is empty. */
 export interface RequestEnds {
-  oldest(queue: RequestQueue): RequestMark | null;
-  newest(queue: RequestQueue): RequestMark | null;
+  oldest(queue: RequestQueue): RequestPosition | null;
+  newest(queue: RequestQueue): RequestPosition | null;
 }
 
 /** These limits change the replicated state, so they must be equal on all nodes. */
@@ -137,7 +137,7 @@ export function storedBytes(requests: RequestEnds, { keys, results }: RequestLif
     const count = requestCount(requests, queue);
     const later =
       (requests.newest(queue)?.bytesEver ?? 0) - (requests.oldest(queue)?.bytesEver ?? 0);
-    // The marks do not tell the bytes of the oldest record, so it counts as an average one.
+    // The positions do not tell the bytes of the oldest record, so it counts as an average one.
     if (count > 0) bytes += count === 1 ? requestOverheadBytes : (later * count) / (count - 1);
   }
   return Math.round(bytes);

@@ -53,14 +53,14 @@ export function isPlainKeyPath(target: string): boolean {
 
 /** The path of a target, without its query. */
 export function pathOf(target: string): string {
-  const mark = target.indexOf("?");
-  return mark < 0 ? target : target.slice(0, mark);
+  const questionMarkAt = target.indexOf("?");
+  return questionMarkAt < 0 ? target : target.slice(0, questionMarkAt);
 }
 
 /** The query of a target without its question mark. Empty if there is none. */
 export function queryOf(target: string): string {
-  const mark = target.indexOf("?");
-  return mark < 0 ? "" : target.slice(mark + 1);
+  const questionMarkAt = target.indexOf("?");
+  return questionMarkAt < 0 ? "" : target.slice(questionMarkAt + 1);
 }
 
 export const keyTooLong: Failure = {

@@ -175,9 +175,9 @@ export class ShardCallers {
     const { clients, coverage, time } = this.#world;
     const { kv, keys, input, write } = call;
     const client = clients.indexOf(kv) + 1;
-    const marks = keys.map((key) => `${client} ${key}`);
-    if (marks.some((mark) => this.#busy.has(mark))) return;
-    for (const mark of marks) this.#busy.add(mark);
+    const pairs = keys.map((key) => `${client} ${key}`);
+    if (pairs.some((pair) => this.#busy.has(pair))) return;
+    for (const pair of pairs) this.#busy.add(pair);
     const ids = keys.map((key) => history.begin(client, key, input, time.nowMs));
     try {
       const output = await write();
@@ -188,7 +188,7 @@ export class ShardCallers {
       for (const id of ids) history[isUndone ? "failed" : "unknown"](id);
       throw error;
     } finally {
-      for (const mark of marks) this.#busy.delete(mark);
+      for (const pair of pairs) this.#busy.delete(pair);
     }
   }
 

@@ -193,7 +193,7 @@ scenario("if the keyspace was replaced between two shards, no repeat is advised"
     endpoints,
     values: { name: "new" } as KeyspaceUpload["values"],
   };
-  const target = new SplitTarget({ runMark: "mark" } as SplitPlan, upload as KeyspaceUpload);
+  const target = new SplitTarget({ runProgressKey: "mark" } as SplitPlan, upload as KeyspaceUpload);
   const done = await target.restore([{ shard: 1, bytes: 0 } as ChildFile], 1);
   target.close();
   assert.match(done.ok ? "ok" : `${done.outcome}: ${done.detail}`, /^unknown: .*use another name$/);

@@ -39,9 +39,9 @@ const ifExists = (key: string, then: TransactionCommand): TransactionCommand => 
 const batch = (transactions: TransactionCommand[], chain: Partial<BatchCommand> = {}) =>
   ({ op: "batch", transactions, after: null, hasNext: false, ...chain }) as const;
 
-const once = (requestKey: string, command: BatchCommand, mark = 0): Command => ({
+const once = (requestKey: string, command: BatchCommand, fingerprintByte = 0): Command => ({
   ...{ op: "once", requestKey, command },
-  fingerprint: new Uint8Array(32).fill(mark),
+  fingerprint: new Uint8Array(32).fill(fingerprintByte),
 });
 
 function machine() {

@@ -52,7 +52,7 @@ export function accessFindings(
     ...tokenFindings(tokens, nowMs, usedIds),
     // A node that joins looks open until it has the tokens.
     ...(table.count === 0 ? openFindings(reports) : []),
-    ...(table.hasClosedMark && !table.hasKnown ? closedFindings(reports) : []),
+    ...(table.hasClosedSentinel && !table.hasKnown ? closedFindings(reports) : []),
   ];
 }
 

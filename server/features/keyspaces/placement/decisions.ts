@@ -140,8 +140,8 @@ export function withDeletion(catalog: Catalog, topology: Topology, name: string)
 
 // ------------------------------------------------------------------ nodes
 
-/** Says only whether the node gets new replicas. It ends the mark of a replacement. */
-export function withDrainMark(catalog: Catalog, node: PlacementNode, isDrained: boolean): Catalog {
+/** Says only whether the node gets new replicas. It ends the state of a replacement. */
+export function withDrainState(catalog: Catalog, node: PlacementNode, isDrained: boolean): Catalog {
   const { id, zone } = node;
   const { replaced: _, ...old }: Partial<CatalogNode> =
     catalog.nodes.find((each) => each.id === id) ?? {};
@@ -150,7 +150,7 @@ export function withDrainMark(catalog: Catalog, node: PlacementNode, isDrained: 
 }
 
 /** The node counts as drained while it has the incarnation `replaced`, so its successor does not. A replacement ends its maintenance. */
-export function withReplacementMark(
+export function withReplacementState(
   catalog: Catalog,
   { id, zone }: PlacementNode,
   replaced: string | undefined,
@@ -198,7 +198,7 @@ export function withDrain(
 ): CatalogAnswer {
   const node = nodeIn(topology, id);
   if (node === undefined) return notMember(id);
-  const marked = withDrainMark(catalog, node, isDrained);
+  const marked = withDrainState(catalog, node, isDrained);
   if (!isDrained) return { ok: true, catalog: marked };
   const nodes = topology.nodes.map((each) => (each === node ? { ...node, isDrained } : each));
   const selects = ({ wanted }: Shard): boolean => wanted.includes(id);

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { closedMark, tokenQueue } from "../../../../server/api/access/token-table.ts";
+import { closedSentinel, tokenQueue } from "../../../../server/api/access/token-table.ts";
 import { transactionOf } from "../../../../server/state/commands/transaction.ts";
 import { StoreSessionLists } from "../../../../server/features/leases/session-lists.ts";
 import { asJson, client } from "../../asker.ts";
@@ -67,9 +67,9 @@ test("leases are listed with the time that is left and the number of keys, page 
   assert.is(next.json["cursor"], undefined);
 });
 
-test("the lease of an access token names it, and the mark of a closed cluster is no lease", async () => {
+test("the lease of an access token names it, and the sentinel of a closed cluster is no lease", async () => {
   const { store } = scene();
-  for (const id of [closedMark, "1383b295e8c3"]) {
+  for (const id of [closedSentinel, "1383b295e8c3"]) {
     const place = {
       op: "join",
       key: tokenQueue(id),

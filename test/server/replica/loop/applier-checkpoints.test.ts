@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { Applier } from "../../../../server/replica/loop/applier.ts";
 import type { DiskMonitor } from "../../../../server/replica/loop/space/disk-monitor.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
-import type { AppliedMarks } from "../../../../server/replica/loop/replica-comparison.ts";
+import type { AppliedChecksums } from "../../../../server/replica/loop/replica-comparison.ts";
 import { index, type LogEntry, type Index } from "../../../../server/raft/entry.ts";
 import type { Raft } from "../../../../server/raft/raft.ts";
 import type { StateMachine } from "../../../../server/state/keys/port.ts";
@@ -72,7 +72,7 @@ function endless(
       foundRoom: () => {},
     } as unknown as DiskMonitor,
     limits: { ...limits, ...changed },
-    marks: { note: () => {} } as unknown as AppliedMarks,
+    checksums: { note: () => {} } as unknown as AppliedChecksums,
     answer: () => {},
     synced: () => {
       machine.unsyncedBytes = machine.unflushedBytes;

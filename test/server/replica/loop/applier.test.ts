@@ -55,7 +55,7 @@ class Scene {
       machine,
       raft,
       clock: { monotonicMs: () => 0 },
-      marks: { note() {} },
+      checksums: { note() {} },
       limits: defaultLimits,
       disk: { own: "ok", checkpointBytesMax: Infinity, foundRoom() {} },
       answer: (entries: readonly LogEntry[]) =>

@@ -67,7 +67,7 @@ test("a message about the history is sent as it was read", () => {
   }
 });
 
-test("marks need not say whether their sender is doubted", () => {
+test("checksums need not say whether their sender is doubted", () => {
   const read = decodeEnclosed(ask(0, '{"kind":"marks","index":2,"marks":{"history":3,"state":4}}'));
   const marks = { entryChain: 3, state: 4 };
   assert.equal(read?.content, { kind: "marks", index: 2, marks, isDoubted: false });

@@ -65,12 +65,12 @@ test("what is cleared is gone, a tail whose head is taken too", () => {
 });
 
 const limits = { framesMax: 4_096, bytesMax: 32 << 20 };
-const relayMark = 255;
+const relayByte = 255;
 const zeros = new Uint8Array(8 << 20);
 
-/** A frame whose first byte names its subqueue, and whose second is `mark`. */
-const frameFor = (subqueue: SubqueueName, bytes: number, mark = 0): FramePieces => [
-  Uint8Array.of(typeof subqueue === "number" ? subqueue : relayMark, mark),
+/** A frame whose first byte names its subqueue, and whose second is `serial`. */
+const frameFor = (subqueue: SubqueueName, bytes: number, serial = 0): FramePieces => [
+  Uint8Array.of(typeof subqueue === "number" ? subqueue : relayByte, serial),
   zeros.subarray(0, 0),
   zeros.subarray(0, bytes - 2),
 ];
@@ -82,18 +82,18 @@ function fill(outbox: Outbox, subqueue: SubqueueName, bytes: number): number {
   return count;
 }
 
-function takeFrame(outbox: Outbox): { subqueue: number; mark: number; bytes: number } {
+function takeFrame(outbox: Outbox): { subqueue: number; serial: number; bytes: number } {
   const before = outbox.bytes;
-  const [subqueue = NaN, mark = NaN, ...more] = outbox.take(1)?.subarray(0, 3) ?? [];
+  const [subqueue = NaN, serial = NaN, ...more] = outbox.take(1)?.subarray(0, 3) ?? [];
   if (more.length === 0) outbox.take(1);
-  return { subqueue, mark, bytes: before - outbox.bytes };
+  return { subqueue, serial, bytes: before - outbox.bytes };
 }
 
 test("group 0 comes first, and the frames of all subqueues share a write", () => {
   const outbox = new Outbox(limits);
   for (const subqueue of [3, "relay", 0, 4, 0] as const)
     outbox.add(frameFor(subqueue, 2), subqueue);
-  assert.equal(everything(outbox), [Uint8Array.of(0, 0, 0, 0, 3, 0, relayMark, 0, 4, 0)]);
+  assert.equal(everything(outbox), [Uint8Array.of(0, 0, 0, 0, 3, 0, relayByte, 0, 4, 0)]);
 });
 
 test("each subqueue keeps its order, and loses no frame", () => {
@@ -101,13 +101,13 @@ test("each subqueue keeps its order, and loses no frame", () => {
   const outbox = new Outbox(limits);
   const waiting: number[][] = [[], [], [], []];
   for (let step = 0; step < 20_000 || outbox.count > 0; step++) {
-    const [subqueue, mark] = [random.below(4), random.below(256)];
+    const [subqueue, serial] = [random.below(4), random.below(256)];
     if (step < 20_000 && (outbox.count === 0 || random.below(3) > 0)) {
-      const frame = frameFor(subqueue, random.pick([10, 10, 10, 20_000, 100_000]), mark);
-      if (outbox.add(frame, subqueue)) waiting[subqueue]?.push(mark);
+      const frame = frameFor(subqueue, random.pick([10, 10, 10, 20_000, 100_000]), serial);
+      if (outbox.add(frame, subqueue)) waiting[subqueue]?.push(serial);
     } else {
       const taken = takeFrame(outbox);
-      assert.is(taken.mark, waiting[taken.subqueue]?.shift());
+      assert.is(taken.serial, waiting[taken.subqueue]?.shift());
     }
   }
   assert.equal([waiting.flat(), outbox.bytes], [[], 0]);

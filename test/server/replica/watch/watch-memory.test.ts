@@ -10,7 +10,7 @@ import type { WatchEvent } from "../../../../server/store/watching.ts";
 import { HistoryScene, valueText } from "../../../storage/history-scene.ts";
 import { TestTime } from "../../../test-time.ts";
 
-const large = (mark: number): string => String(mark).padEnd(100_000);
+const large = (serial: number): string => String(serial).padEnd(100_000);
 
 function sceneWith(limits: Partial<Limits> = {}) {
   const time = new TestTime();
@@ -44,26 +44,26 @@ const changesIn = (events: readonly WatchEvent[]) =>
 
 function deleteMany(limits: Partial<Limits>) {
   const { scene, watch, take } = sceneWith({ watchBytesMax: 200_000, ...limits });
-  const marks = Array.from({ length: 40 }, (_, at) => 10 + at);
-  for (const mark of marks) scene.put(`big/${mark}`, large(mark));
+  const serials = Array.from({ length: 40 }, (_, at) => 10 + at);
+  for (const serial of serials) scene.put(`big/${serial}`, large(serial));
   const watcher = watch("big/");
   scene.transact({ op: "deleteRange", range: prefixRange("big/"), limit: null });
   const heldBytes = scene.watches.historyBytes;
   scene.catchUp();
   const before = changesIn(take(watcher)).map((event) => valueText(event.before)?.trim());
-  return { heldBytes, before, marks: marks.map(String) };
+  return { heldBytes, before, serials: serials.map(String) };
 }
 
 test("the old values of a large deletion come from the disk, at the pace of the watcher", () => {
-  const { heldBytes, before, marks } = deleteMany({});
+  const { heldBytes, before, serials } = deleteMany({});
   assert.ok(heldBytes < 400_000, `${heldBytes} bytes are in memory`);
-  assert.equal(before, marks);
+  assert.equal(before, serials);
 });
 
 test("without a history on disk, old values above a limit are left out", () => {
-  const { heldBytes, before, marks } = deleteMany({ historyBytesMax: 0 });
+  const { heldBytes, before, serials } = deleteMany({ historyBytesMax: 0 });
   assert.ok(heldBytes < 2_000_000, `${heldBytes} bytes are in memory`);
-  assert.equal(before, [...marks.slice(0, 16), ...Array(24).fill(undefined)]);
+  assert.equal(before, [...serials.slice(0, 16), ...Array(24).fill(undefined)]);
 });
 
 for (const [place, watchChangesMax] of [

@@ -1,9 +1,9 @@
 /**
- * The marks by which an import knows that an export is whole. They are fields in the lines of the first and of the last key,
- * so each line has one key. An export without keys is a blank line, or a line with only the marks if it has indexes.
- * Exports of earlier releases have no marks, and pass.
+ * The *boundaries* by which an import knows that an export is whole. They are fields in the lines of the first and of the last key,
+ * so each line has one key. An export without keys is a blank line, or a line with only the boundaries if it has indexes.
+ * Exports of earlier releases have no boundaries, and pass.
  *
- * A file may have several exports, other lines between them, and any order of lines. It must not have fewer keys than its marks state.
+ * A file may have several exports, other lines between them, and any order of lines. It must not have fewer keys than its exports state.
  */
 
 import * as v from "valibot";
@@ -22,7 +22,7 @@ const indexSchema = v.object({
   flat: v.boolean(),
 });
 
-const marksSchema = v.object({
+const boundariesSchema = v.object({
   /** `after` is the value of `--after`. */
   kvExportStart: v.optional(v.object({ after: v.optional(v.string()), isInconsistent })),
   kvExportEnd: v.optional(
@@ -30,21 +30,21 @@ const marksSchema = v.object({
   ),
 });
 
-export type ExportMarks = v.InferOutput<typeof marksSchema>;
+export type ExportBoundaries = v.InferOutput<typeof boundariesSchema>;
 export type ExportedIndex = v.InferOutput<typeof indexSchema>;
 
-export const isMarked = (fields: RecordFields): boolean =>
+export const hasBoundary = (fields: RecordFields): boolean =>
   "kvExportStart" in fields || "kvExportEnd" in fields;
 
-export interface MarkOptions {
+export interface BoundaryOptions {
   /** Whether keys may be missing. */
   readonly isPartial: boolean;
   readonly acceptsLoss: boolean;
 }
 
-export class MarkReader {
+export class BoundaryReader {
   readonly indexes: ExportedIndex[] = [];
-  readonly #options: MarkOptions;
+  readonly #options: BoundaryOptions;
   /** The number of starts minus the number of ends. */
   #open = 0;
   #keys = 0;
@@ -52,13 +52,13 @@ export class MarkReader {
   #keysBeforeStart = 0;
   #lastKey: unknown;
 
-  constructor(options: MarkOptions) {
+  constructor(options: BoundaryOptions) {
     this.#options = options;
   }
 
-  /** Returns the record without its marks, or null if it has only marks. Throws an `InputProblem`. */
+  /** Returns the record without its boundaries, or null if it has only boundaries. Throws an `InputProblem`. */
   read(record: InputRecord): InputRecord | null {
-    if (!isMarked(record.fields)) return this.#counted(record);
+    if (!hasBoundary(record.fields)) return this.#counted(record);
     this.#add(record);
     const { kvExportStart: _start, kvExportEnd: _end, ...fields } = record.fields;
     return Object.keys(fields).length === 0 ? null : this.#counted({ ...record, fields });
@@ -71,12 +71,12 @@ export class MarkReader {
   }
 
   #add({ fields, firstLine }: InputRecord): void {
-    const marks = v.safeParse(marksSchema, fields);
-    if (!marks.success) {
+    const boundaries = v.safeParse(boundariesSchema, fields);
+    if (!boundaries.success) {
       const problem = 'has an invalid "kvExportStart" or "kvExportEnd"; remove that field';
       throw new InputProblem(firstLine, `${problem}, and add --partial`);
     }
-    const { kvExportStart: start, kvExportEnd: end } = marks.output;
+    const { kvExportStart: start, kvExportEnd: end } = boundaries.output;
     if ((start?.isInconsistent || end?.isInconsistent) && !this.#options.acceptsLoss) {
       throw new InputProblem(
         null,

@@ -4,21 +4,21 @@ import * as v from "valibot";
 import { asNotice } from "../../protocol/envelope.ts";
 import type { PeerMessage } from "../../protocol/peer-message.ts";
 import { index, type Index } from "../../raft/entry.ts";
-import type { Marks } from "../../replica/loop/replica-comparison.ts";
+import type { Checksums } from "../../replica/loop/replica-comparison.ts";
 import type { StateMachine } from "../../state/keys/port.ts";
 import { decodeJson, isCount } from "../../base/json.ts";
 import { encodeJson, shaped } from "../../protocol/peer-json.ts";
 
 /** Checksums of a state machine after the entry `index`. */
-export interface StateMarks extends Marks {
+export interface StateChecksums extends Checksums {
   readonly index: Index;
 }
 
-export const marksOf = ({
+export const checksumsOf = ({
   applied,
-  entryChainMark: entryChain,
-  stateMark: state,
-}: Pick<StateMachine, "applied" | "entryChainMark" | "stateMark">): StateMarks => ({
+  entryChainChecksum: entryChain,
+  stateChecksum: state,
+}: Pick<StateMachine, "applied" | "entryChainChecksum" | "stateChecksum">): StateChecksums => ({
   index: applied.appliedIndex,
   entryChain,
   state,
@@ -26,13 +26,13 @@ export const marksOf = ({
 
 const notice = (value: object): PeerMessage => asNotice(encodeJson(value));
 
-export const marksMessage = (marks: StateMarks): PeerMessage => notice(marks);
+export const checksumsMessage = (checksums: StateChecksums): PeerMessage => notice(checksums);
 
 /** Once in a second, this takes the place of the entries for a standby that is suspended at the source. */
 export const suspendedMessage = (newest: Index): PeerMessage => notice({ suspendedAt: newest });
 
 const integer = v.pipe(v.number(), v.safeInteger());
-const marksShape = v.object({
+const checksumsShape = v.object({
   index: v.pipe(integer, v.transform(index)),
   entryChain: integer,
   state: integer,
@@ -44,5 +44,5 @@ export const readSuspended = (body: Uint8Array): Index | null =>
   shaped(suspendedShape, decodeJson(body))?.suspendedAt ?? null;
 
 /** Null if `body` has no checksums. A later version of the source may send something else. */
-export const readMarks = (body: Uint8Array): StateMarks | null =>
-  shaped(marksShape, decodeJson(body));
+export const readChecksums = (body: Uint8Array): StateChecksums | null =>
+  shaped(checksumsShape, decodeJson(body));
