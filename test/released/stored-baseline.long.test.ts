@@ -1,6 +1,6 @@
 /**
  * The data of each release gets the features of 1.4.0 at the same index on all replicas: with a node that returns later, and after a
- * restore.
+ * restore. A standby serves reads without these features.
  */
 
 import { join } from "node:path";
@@ -19,6 +19,7 @@ import { assertFlowChanges, assertFlowReads } from "./stored-4fffa1e9.ts";
 import { backupRevision } from "./stored-5eab9d2.ts";
 import { assertSplitChanges, assertSplitReads } from "./stored-b7abc4ed.ts";
 import { assertKeyspaceChanges, assertKeyspaceReads, keyspaceSamples } from "./stored-keyspaces.ts";
+import { assertValues } from "./stored-samples.ts";
 import {
   assertRows,
   assertSessions,
@@ -177,5 +178,25 @@ scopedTest("shards that are restored from a backup of 1cac0c90 take writes", asy
   await untilBaseline(cluster.node(2));
   await assertEqualHashes(cluster);
 });
+
+const standbys = [
+  ["2b670db5", { ...allKinds, keyspaces: { default: allKinds }, nodeFlags: [] }],
+  ...keyspaceSamples,
+] as const;
+
+for (const [release, { nodeFlags, keyspaces }] of standbys) {
+  scopedTest(`the standby of ${release} serves reads without its source`, async (scope) => {
+    if (!(await claimBuiltInPorts(scope))) return skipped(portsInUse);
+    // Without its source, a standby cannot tell whether a token is still valid, so the reads have no token.
+    const far = await Cluster.prepare(scope, { size: 1, flags: [...nodeFlags, "--open"] });
+    far.dataDirectory = join(unpackStored(scope, release), "standby");
+    const standby = far.node(1);
+    standby.start();
+    const filler = release === "1cac0c90" ? "0123456789" : "x";
+    for (const keyspace of Object.values(keyspaces))
+      await assertValues(standby, keyspace, { hasLater: false, filler });
+    assert.not((await standby.status()).features?.includes(newest));
+  });
+}
 
 test.run();
