@@ -1,3 +1,5 @@
+/** The features of 1.4.0, for the tests of upgrades and holds. */
+
 import withDates from "./27f6b16c.json" with { type: "json" };
 
 /** The features that 1.4.0 knows, sorted. */
