@@ -1,7 +1,7 @@
 /** One object: its state, its rows and its pending calls. The view follows their changes. */
 
 import { tombstone } from "../client/objects/call-rows.ts";
-import { deleteObject, purgeStep } from "../client/objects/purge.ts";
+import { deleteObject, purgeSlice } from "../client/objects/purge.ts";
 import { looksLikeState } from "../client/objects/stored-state.ts";
 import type { JsonEntry } from "../client/values/entry.ts";
 import { tabMayWrite } from "./access.ts";
@@ -87,7 +87,7 @@ function statePanel(view: OpenView, kind: string, id: string): HTMLElement {
   remove.classList.add("danger");
   // The page that began the deletion may be closed, and perhaps no service runs.
   const finish = view.button("Finish deleting", keyText(key), async () => {
-    while (!(await purgeStep(pageClient(view.signal), kind, id)));
+    while (!(await purgeSlice(pageClient(view.signal), kind, id)));
     return `Deleted ${keyText(key)}.`;
   });
   const actions = h("div.pager", { hidden: true }, remove, finish);

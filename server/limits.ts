@@ -14,7 +14,7 @@ import {
   leasedKeysMax,
   /** Maximum keys of one lease. */
   leaseKeysMax,
-  stepJobsMax,
+  exchangeJobsMax,
 } from "./state/commands/transaction.ts";
 import { requestKeyBytesMax, ttlMsMax, waitMsMax } from "./state/commands/command.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "./state/commands/row.ts";
@@ -91,7 +91,7 @@ const defaults = {
   /** Maximum bytes of values in the response to a batch of reads or queries. One result is always returned. */
   batchReadBytesMax: 4 << 20,
   /** Maximum jobs in a batch. */
-  jobBatchMax: stepJobsMax,
+  jobBatchMax: exchangeJobsMax,
   /** Maximum bytes of the values of the jobs that one batch takes. */
   jobBatchBytesMax: valueBytesMax,
   /** Maximum requests with `KV-Wait` that wait for a job, for each replica. Further requests do not wait. */
@@ -255,9 +255,9 @@ const defaults = {
   snapshotTickBytes: 512 << 10,
   /** Bytes of snapshots that are sent in a tick while clients write, or four times what they write if that is more. Rare writes that do not have to wait allow `snapshotTickBytes`. */
   snapshotLeisureBytes: 128 << 10,
-  /** Maximum steps of work on snapshots in a tick. A step is at most 128 KiB or one row. */
+  /** Maximum slices of work on snapshots in a tick. A slice is at most 128 KiB or one row. */
   snapshotTickSteps: 64,
-  /** If a step of making a snapshot takes longer than this, the next steps are smaller. */
+  /** If a slice of making a snapshot takes longer than this, the next slices are smaller. */
   snapshotTickMs: 4,
   /** Maximum followers that get a snapshot at the same time. */
   snapshotTransfersMax: 2,

@@ -269,7 +269,7 @@ export interface SnapshotStore {
   readonly hasWork: boolean;
   /**
    * Checks the next received bytes, and adds their rows to a new state. "built": the state is complete.
-   * "full" or `damage`: the snapshot was dropped. A step adds one chunk, or reads about `bytesMax` bytes of a resumed state back.
+   * "full" or `damage`: the snapshot was dropped. A slice adds one chunk, or reads about `bytesMax` bytes of a resumed state back.
    */
   build(bytesMax?: number): "more" | "built" | "full" | SnapshotDamage;
   /** Makes what `build` has done durable. Waits for the disk. "full" or `damage`: the snapshot was dropped. */

@@ -21,7 +21,7 @@ import { elapsedMs, thisMoment, type Moment } from "../values/time.ts";
 import { AttemptCount } from "./attempt-count.ts";
 import { reasonOf } from "./failure-reason.ts";
 import type { HeldJob, JobPort } from "./job-port.ts";
-import { JobToken, type JobStep } from "./job-token.ts";
+import { JobToken, type TokenCall } from "./job-token.ts";
 import type { LateResult } from "./late-result.ts";
 import { outlastOutages, type Patience } from "./outages.ts";
 
@@ -36,7 +36,7 @@ interface CutOff {
   readonly error: unknown;
   readonly at: Moment;
   /** Undefined for a commit. A worker never repeats it, because the handler has to see its response. */
-  readonly again: JobStep | undefined;
+  readonly again: TokenCall | undefined;
 }
 
 /**
@@ -66,8 +66,8 @@ export function explainLoss(error: unknown, keyspace: string, ofCommit = keyspac
   throw new KvError("conflict", detail, fields);
 }
 
-/** The step that gives a job back. */
-export const givingBack = (hold: JobHold, terms: object): JobStep =>
+/** The call that gives a job back. */
+export const givingBack = (hold: JobHold, terms: object): TokenCall =>
   hold.counting((token) => hold.port.write(jsonPost(`${hold.held.path}/${token}/back`, terms)));
 
 export class JobHold {
@@ -92,7 +92,7 @@ export class JobHold {
   #shownSignal: AbortSignal | null = null;
   #trying: Promise<unknown> | null = null;
   /** The last call of `end`. */
-  #ending: { readonly step: JobStep; readonly sent: Promise<void> } | null = null;
+  #ending: { readonly call: TokenCall; readonly sent: Promise<void> } | null = null;
   #cutOff: CutOff | null = null;
 
   constructor(port: JobPort, held: HeldJob, timeout?: AbortSignal) {
@@ -178,43 +178,43 @@ export class JobHold {
     await this.#ending?.sent.catch(nothing);
   }
 
-  /** Makes a step that lets a waived attempt count before `step` gives the job back. */
-  counting(step: JobStep): JobStep {
+  /** Makes a call that lets a waived attempt count before `call` gives the job back. */
+  counting(call: TokenCall): TokenCall {
     return async (token) => {
       if (!this.attempts.counts) await this.attempts.store(token, false);
-      return step(token);
+      return call(token);
     };
   }
 
   /** Sends a request that does not end the job, until a node responds. Renewals continue between the tries. */
-  whileHeld<T>(patience: Patience, step: JobStep<T>): Promise<T> {
+  whileHeld<T>(patience: Patience, call: TokenCall<T>): Promise<T> {
     const send = async (): Promise<T> => {
       this.#checkHeld();
       // With an outdated token, the job would seem lost.
       await this.#token.ascertain();
-      return step(this.#token.text);
+      return call(this.#token.text);
     };
     return outlastOutages(() => this.#token.inOrder(send), patience);
   }
 
   /** Sends nothing if `tryToEnd` has ended the job. If no node responds, `settle` sends `again`. */
-  async end(step: JobStep, again: JobStep = step): Promise<void> {
+  async end(call: TokenCall, again: TokenCall = call): Promise<void> {
     this.#checkTimeout();
     this.drop();
-    this.#ending = { step: again, sent: this.#sendEnding(step) };
+    this.#ending = { call: again, sent: this.#sendEnding(call) };
     await this.#ending.sent;
   }
 
-  async #sendEnding(step: JobStep): Promise<void> {
+  async #sendEnding(call: TokenCall): Promise<void> {
     await this.#token.idle;
     if (this.#phase === "unknown") throw notHeld("the outcome of an earlier call is unknown");
-    if (this.#phase !== "ended") await this.#token.use(step);
+    if (this.#phase !== "ended") await this.#token.use(call);
   }
 
-  /** `hasEnded` tells from the result of `step` whether the job has ended. Without it, each result ends the job. */
-  async tryToEnd<T>(step: JobStep<T>, hasEnded?: (result: T) => boolean): Promise<T> {
+  /** `hasEnded` tells from the result of `call` whether the job has ended. Without it, each result ends the job. */
+  async tryToEnd<T>(call: TokenCall<T>, hasEnded?: (result: T) => boolean): Promise<T> {
     this.#checkHeld();
-    const trying = this.#token.inOrder((token) => this.#try(step, token, hasEnded));
+    const trying = this.#token.inOrder((token) => this.#try(call, token, hasEnded));
     this.#trying = trying;
     try {
       return await trying;
@@ -223,8 +223,8 @@ export class JobHold {
     }
   }
 
-  /** Makes a step that sends `first`, and then repeats `again` until a node responds. */
-  outlasting(patience: Patience, first: JobStep, again: JobStep = first): JobStep {
+  /** Makes a call that sends `first`, and then repeats `again` until a node responds. */
+  outlasting(patience: Patience, first: TokenCall, again: TokenCall = first): TokenCall {
     const effect = new CallEffect();
     let tries = 0;
     const send = async (): Promise<unknown> => {
@@ -254,14 +254,14 @@ export class JobHold {
    */
   async settle(patience: Patience): Promise<void> {
     const isOpen = (error: unknown): boolean => isOutage(error) || !this.#token.isCertain;
-    let step = (await this.#ending?.sent.catch(isOpen)) === true ? this.#ending?.step : undefined;
-    if (this.#phase === "unknown") step = this.#cutOff?.again ?? this.returning;
-    if (step === undefined || patience.signal.aborted) return;
-    await this.outlasting(patience, step)(this.#token.text).catch(nothing);
+    let call = (await this.#ending?.sent.catch(isOpen)) === true ? this.#ending?.call : undefined;
+    if (this.#phase === "unknown") call = this.#cutOff?.again ?? this.returning;
+    if (call === undefined || patience.signal.aborted) return;
+    await this.outlasting(patience, call)(this.#token.text).catch(nothing);
   }
 
-  /** The step that gives the job back after an ending without a response. A last attempt keeps its lease, because that ending may still arrive. */
-  get returning(): JobStep {
+  /** The call that gives the job back after an ending without a response. A last attempt keeps its lease, because that ending may still arrive. */
+  get returning(): TokenCall {
     if (this.attempts.left === 0) return () => settled;
     return givingBack(this, reasonOf(unknownEndText));
   }
@@ -272,17 +272,17 @@ export class JobHold {
     void this.#lease.end();
   }
 
-  async #try<T>(step: JobStep<T>, token: string, hasEnded?: (result: T) => boolean): Promise<T> {
+  async #try<T>(call: TokenCall<T>, token: string, hasEnded?: (result: T) => boolean): Promise<T> {
     this.#checkTimeout();
     if (this.#hasVerdict) throw notHeld("an earlier call has ended it");
     this.#cutOff = null;
     try {
-      const result = await step(token);
+      const result = await call(token);
       if (hasEnded?.(result) ?? true) this.#phase = "ended";
       return result;
     } catch (error) {
       if (isOutage(error))
-        this.#cutOff = { error, at: thisMoment(), again: hasEnded ? undefined : step };
+        this.#cutOff = { error, at: thisMoment(), again: hasEnded ? undefined : call };
       const isNotApplied = KvError.is(error) && error.outcome === "not_applied";
       if (!isNotApplied || KvError.is(error, "already_applied")) this.#phase = "unknown";
       throw error;

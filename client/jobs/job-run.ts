@@ -25,7 +25,7 @@ import { asErrorOfResult, type JobCodecs } from "./job-codecs.ts";
 import { cancelledText, givingBack, JobHold } from "./job-hold.ts";
 import type { HeldJob, JobPort } from "./job-port.ts";
 import { JobSteps, type Interruption } from "./job-steps.ts";
-import type { JobStep } from "./job-token.ts";
+import type { TokenCall } from "./job-token.ts";
 import { committing, type Job } from "./job.ts";
 import { LateResult } from "./late-result.ts";
 import type { Patience } from "./outages.ts";
@@ -97,9 +97,9 @@ export class JobRun {
     const { held } = this.#hold;
     this.#cancelTimer?.();
     // The job has run. So if it has failed meanwhile, it is not restored as an unbegun last attempt would be.
-    const step: JobStep = (token) =>
+    const call: TokenCall = (token) =>
       this.#options.batches.giveBack({ ...held, token, attemptsLeft: undefined });
-    return this.#hold.end(this.#hold.counting(step));
+    return this.#hold.end(this.#hold.counting(call));
   }
 
   /** Never rejects. The request that finishes a job without a result also takes the next job for `place`. */
@@ -146,7 +146,7 @@ export class JobRun {
     switch (interruption.kind) {
       case "suspend": {
         const { port, held } = hold;
-        const suspend: JobStep = (token) =>
+        const suspend: TokenCall = (token) =>
           port.write(jsonPost(`${held.path}/${token}/suspend`, interruption.suspension));
         return this.#endWithAttempt(hold.counting(suspend), "suspended");
       }
@@ -167,9 +167,9 @@ export class JobRun {
     }
   }
 
-  async #endWithAttempt(step: JobStep, what: string): Promise<void> {
+  async #endWithAttempt(call: TokenCall, what: string): Promise<void> {
     if (!this.#hold.isOver)
-      await this.#end(step).catch((lost: unknown) => this.#reportLost(lost, what));
+      await this.#end(call).catch((lost: unknown) => this.#reportLost(lost, what));
   }
 
   /** Null unless the handler has finished its job without a result, and has then returned one. */
@@ -199,7 +199,7 @@ export class JobRun {
   async #endAfterCutOff(result: unknown): Promise<void> {
     const { port, batches, codecs } = this.#options;
     const hold = this.#hold;
-    const finish: JobStep = (token) =>
+    const finish: TokenCall = (token) =>
       result === undefined
         ? batches.finish(hold.held, token)
         : committing(hold, port.txn(), { codecs, result })(token);
@@ -212,7 +212,7 @@ export class JobRun {
     }
   }
 
-  #end(first: JobStep, again?: JobStep): Promise<void> {
+  #end(first: TokenCall, again?: TokenCall): Promise<void> {
     return this.#hold.end(this.#hold.outlasting(this.#patience, first, again));
   }
 
@@ -274,8 +274,8 @@ export class JobRun {
   async #finishWith(result: unknown): Promise<void> {
     const { port, codecs } = this.#options;
     try {
-      const step = committing(this.#hold, port.txn(), { codecs, result });
-      await this.#hold.tryToEnd(this.#hold.outlasting(this.#patience, step), () => true);
+      const call = committing(this.#hold, port.txn(), { codecs, result });
+      await this.#hold.tryToEnd(this.#hold.outlasting(this.#patience, call), () => true);
     } catch (error) {
       const isOfResult = KvError.is(error, "bad_request", "too_large") && !this.#hold.isOver;
       if (isOfResult) return this.#endAfter(asErrorOfResult(error));
@@ -313,7 +313,7 @@ export class JobRun {
     const send = givingBack(this.#hold, { ...reasonOf(reason), ...terms });
     try {
       this.#hold.checkPatience(this.#patience);
-      // A call of the handler may still be in flight, so the step is chosen after that call.
+      // A call of the handler may still be in flight, so the call is chosen after that call.
       await this.#end((token) => (this.#hold.cutOff?.again ?? send)(token));
     } catch (lost) {
       this.#reportLost(lost, "given back");

@@ -6,7 +6,7 @@ import { KvError } from "../values/error.ts";
 import { withKey, type HeldJob, type JobPort } from "./job-port.ts";
 
 /** Sends a request about the job with this token. */
-export type JobStep<T = unknown> = (token: string) => Promise<T>;
+export type TokenCall<T = unknown> = (token: string) => Promise<T>;
 
 const nothing = (): void => {};
 const settled = Promise.resolve();
@@ -41,18 +41,18 @@ export class JobToken {
   }
 
   /** Does what `use` does, after the earlier requests. */
-  inOrder<T>(step: JobStep<T>): Promise<T> {
-    const result = this.#idle.then(() => this.use(step));
+  inOrder<T>(call: TokenCall<T>): Promise<T> {
+    const result = this.#idle.then(() => this.use(call));
     this.#idle = result.catch(nothing);
     return result;
   }
 
-  /** Tries once to make the token certain, and then sends `step`. */
-  use<T>(step: JobStep<T>): Promise<T> {
-    if (this.isCertain) return step(this.#text);
+  /** Tries once to make the token certain, and then sends `call`. */
+  use<T>(call: TokenCall<T>): Promise<T> {
+    if (this.isCertain) return call(this.#text);
     return this.#sendRenewal()
       .catch(nothing)
-      .then(() => step(this.#text));
+      .then(() => call(this.#text));
   }
 
   /** Repeats a renewal that is without a response. */

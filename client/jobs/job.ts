@@ -17,7 +17,7 @@ import { reasonOf } from "./failure-reason.ts";
 import type { JobCodecs } from "./job-codecs.ts";
 import { explainLoss, givingBack, type JobHold } from "./job-hold.ts";
 import { queueOfPath, type JobOccurrence } from "./job-port.ts";
-import type { JobStep } from "./job-token.ts";
+import type { TokenCall } from "./job-token.ts";
 
 export interface FinishOptions<R = unknown> {
   /** The result of the job. It is ignored unless the job was added with `keepResult`. */
@@ -39,12 +39,12 @@ interface CommitTerms {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The step that finishes a job in a transaction. Throws if the result cannot be encoded. */
+/** The call that finishes a job in a transaction. Throws if the result cannot be encoded. */
 export function committing<Done extends CommitVerdict>(
   { port, held, lateResult }: JobHold,
   transaction: PreparableCommit<Done>,
   { codecs, result, signal }: CommitTerms,
-): JobStep<Done> {
+): TokenCall<Done> {
   const send = transaction[prepareCommit]();
   const isKept = result !== undefined && held.wantsResult === true;
   const queue = queueOfPath(held.path);
@@ -71,9 +71,9 @@ export class Job<T = Uint8Array, R = unknown> {
   readonly attempt: number;
   readonly #hold: JobHold;
   readonly #codecs: JobCodecs;
-  readonly #finish: JobStep;
+  readonly #finish: TokenCall;
 
-  constructor(hold: JobHold, codecs: JobCodecs, finish: JobStep) {
+  constructor(hold: JobHold, codecs: JobCodecs, finish: TokenCall) {
     const { attempt, value, contentType } = hold.held;
     this.contentType = contentType;
     this.attempt = attempt;

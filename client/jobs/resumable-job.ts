@@ -15,7 +15,7 @@ import { awaitChildren, childQueues, newChildren, type ChildOptions } from "./ch
 import type { JobCodecs } from "./job-codecs.ts";
 import type { JobHold } from "./job-hold.ts";
 import type { JobSteps } from "./job-steps.ts";
-import type { JobStep } from "./job-token.ts";
+import type { TokenCall } from "./job-token.ts";
 import { Job } from "./job.ts";
 import type { Jobs } from "./jobs.ts";
 import { checkName, deadlineOf, jsonOfValue, valueOfJson, withinStep } from "./step-values.ts";
@@ -43,7 +43,7 @@ export interface WaitForOptions {
 interface JobParts {
   readonly hold: JobHold;
   readonly codecs: JobCodecs;
-  readonly finish: JobStep;
+  readonly finish: TokenCall;
   /** Null for a job from `take`. */
   readonly steps: (() => JobSteps) | null;
 }

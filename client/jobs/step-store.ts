@@ -13,7 +13,7 @@ import { placeText, type StepPlace, type StepRecord } from "../wire/step-records
 import { elapsedMs, thisMoment } from "../values/time.ts";
 import type { JobHold } from "./job-hold.ts";
 import { queueOfPath } from "./job-port.ts";
-import type { JobStep } from "./job-token.ts";
+import type { TokenCall } from "./job-token.ts";
 import type { Patience } from "./outages.ts";
 
 const nothing = (): void => {};
@@ -120,8 +120,8 @@ export class StepStore {
     if (this.#restoresAttempts) this.#hold.attempts.restore();
   }
 
-  #send<T>(step: JobStep<T>): Promise<T> {
-    const result = this.#sending.then(() => this.#hold.whileHeld(this.#patience, step));
+  #send<T>(call: TokenCall<T>): Promise<T> {
+    const result = this.#sending.then(() => this.#hold.whileHeld(this.#patience, call));
     this.#sending = result.catch(nothing);
     return result;
   }

@@ -14,7 +14,7 @@ import { KvError } from "../values/error.ts";
 import { deletedKeysMax } from "../values/selection.ts";
 
 /** The nodes accept this many conditions and operations in a transaction. */
-const stepKeysMax = 128;
+const sliceKeysMax = 128;
 
 export interface DeletionPort extends RequestPort {
   /** The transaction does not wait for earlier calls. */
@@ -67,24 +67,24 @@ async function deleteRows(
   { txn, effect, call, onlyUnchanged }: RowDeletion,
 ): Promise<WholeWrite> {
   const sum = { deleted: 0, revision: 0 };
-  const deleteTogether = async (step: readonly JsonEntry[]): Promise<boolean> => {
-    const compared = onlyUnchanged ? step : [];
+  const deleteTogether = async (slice: readonly JsonEntry[]): Promise<boolean> => {
+    const compared = onlyUnchanged ? slice : [];
     const transaction = txn()
       .when(...compared.map(({ key, revision }) => ({ key, revision })))
-      .do(...step.map(({ key }) => ({ op: "delete", key }) as const));
+      .do(...slice.map(({ key }) => ({ op: "delete", key }) as const));
     const { succeeded, results, revision } = await effect.of(transaction.commit(call));
     for (const result of results) if (result.op === "delete") sum.deleted += result.deleted;
     sum.revision = Math.max(sum.revision, revision);
     return succeeded;
   };
-  for (let at = 0; at < rows.length; at += stepKeysMax) {
-    const step = rows.slice(at, at + stepKeysMax);
+  for (let at = 0; at < rows.length; at += sliceKeysMax) {
+    const slice = rows.slice(at, at + sliceKeysMax);
     try {
-      if (await deleteTogether(step)) continue;
+      if (await deleteTogether(slice)) continue;
     } catch (error) {
       if (!KvError.is(error, "cross_shard")) throw error;
     }
-    const singles = step.map((row) => deleteTogether([row]));
+    const singles = slice.map((row) => deleteTogether([row]));
     // The outcome of an error is known only after all writes have ended.
     await Promise.allSettled(singles);
     await Promise.all(singles);

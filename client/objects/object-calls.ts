@@ -40,7 +40,7 @@ import type { ObjectData } from "./object-data.ts";
 import type { CallAnswer, MethodCall, ObjectHost } from "./object-host.ts";
 import { keyOfObject } from "./object-run.ts";
 import { ObjectLock } from "./object-lock.ts";
-import { purgeStep } from "./purge.ts";
+import { purgeSlice } from "./purge.ts";
 import { shardFitProblem } from "./shard-fit.ts";
 
 /** Maximum calls of one object that wait on this node. */
@@ -226,7 +226,7 @@ export class ObjectCalls {
         const detail = `${this.#label} was deleted, and its rows are still being removed; try again`;
         throw callError("overloaded", detail);
       }
-    } while (!(await purgeStep(kv, this.kind.name, this.#id)));
+    } while (!(await purgeSlice(kv, this.kind.name, this.#id)));
     // The pending deletion had only this task, and the last step has removed it.
     for (const each of this.#waiting) {
       if ("place" in each && each.place.type === "deletion") each.settled.resolve({ is: "done" });
@@ -236,7 +236,7 @@ export class ObjectCalls {
   async #purgeSome(): Promise<void> {
     try {
       for (let step = 0; step < purgeStepsMax; step++) {
-        if (await purgeStep(this.#host.kv, this.kind.name, this.#id)) return;
+        if (await purgeSlice(this.#host.kv, this.kind.name, this.#id)) return;
       }
     } catch {
       // The object is deleted already, so its caller must not get an error. A runner or the next call continues.

@@ -6,13 +6,13 @@ import type { PendingCall } from "./call-rows.ts";
 import type { AnyKind } from "./kind.ts";
 import type { ObjectData } from "./object-data.ts";
 import type { ObjectLockOptions } from "./object-lock.ts";
-import type { purgeStep } from "./purge.ts";
+import type { purgeSlice } from "./purge.ts";
 
 /** The node or the client that runs the methods. */
 export interface ObjectHost extends Pick<ObjectLockOptions, "clock"> {
   readonly kv: ObjectLockOptions["kv"] & {
     get(key: string): Promise<{ readonly revision: number } | undefined>;
-  } & Parameters<typeof purgeStep>[0];
+  } & Parameters<typeof purgeSlice>[0];
   /** The data for the next methods of the object with this key. Rejects with a `KvError` if there is none. */
   readonly data: (key: string) => ObjectData | Promise<ObjectData>;
   /** Known when data has been read. Null, or left out, for a keyspace without shards. */

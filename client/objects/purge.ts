@@ -1,6 +1,6 @@
 /**
  * Removes the keys of a deleted object. The deletion itself is one transaction, which writes the tombstone in place of the
- * state (`call-rows.ts`). No method runs while it is there. Then any number of processes may take steps:
+ * state (`call-rows.ts`). No method runs while it is there. Then any number of processes may run slices:
  *
  *   1. Read the tombstone and some alarms.
  *   2. Delete these alarms and some rows.
@@ -28,9 +28,9 @@ import {
 } from "./call-rows.ts";
 import { deletedFieldsKey } from "./deleted-fields.ts";
 
-const stepRowsMax = 1_000;
+const sliceRowsMax = 1_000;
 /** An alarm has three keys, and a transaction at most 128 operations. */
-const stepAlarmsMax = 40;
+const sliceAlarmsMax = 40;
 
 /** Deletes an object from outside, and removes its keys. `nowMs` is the time from which a service helps. */
 export async function deleteObject(
@@ -49,12 +49,12 @@ export async function deleteObject(
     .commit(options);
   const [first] = results;
   const expiry = first?.op === "get" && first.entry ? pendingCallOf(first.entry) : null;
-  // A step that fails has changed nothing, but the call has.
+  // A slice that fails has changed nothing, but the call has.
   const failed = withOutcome("unknown");
   if (expiry !== null) {
     await removeOlder(kv, { key: indexKey(place, expiry), revision }, options).catch(failed);
   }
-  while (!(await purgeStep(kv, kind, id, options).catch(failed)));
+  while (!(await purgeSlice(kv, kind, id, options).catch(failed)));
 }
 
 /** Deletes a key unless it was written at `revision` or later. */
@@ -70,7 +70,7 @@ async function removeOlder(
 }
 
 /** Resolves to true if the object has no tombstone any more. */
-export async function purgeStep(
+export async function purgeSlice(
   kv: PlanClient,
   kind: string,
   id: string,
@@ -83,7 +83,7 @@ export async function purgeStep(
     .do(
       { op: "get", key },
       { op: "get", key: deletionKey },
-      { op: "range", prefix: recordPrefix(kind, id, "alarm"), limit: stepAlarmsMax },
+      { op: "range", prefix: recordPrefix(kind, id, "alarm"), limit: sliceAlarmsMax },
     )
     .commit(options);
   const [state, deletion] = read.results.map((each) =>
@@ -100,11 +100,11 @@ export async function purgeStep(
       .when({ key, revision: state.revision }, ...when)
       .do(...plans.flatMap((plan) => plan.do));
   };
-  const step = await removing(alarms.entries)
-    .do({ op: "deleteRange", prefix: `${key}/`, limit: stepRowsMax })
+  const slice = await removing(alarms.entries)
+    .do({ op: "deleteRange", prefix: `${key}/`, limit: sliceRowsMax })
     .commit(options);
-  const rows = step.results.at(-1);
-  if (rows?.op !== "deleteRange" || rows.deleted === stepRowsMax || alarms.more) return false;
+  const rows = slice.results.at(-1);
+  if (rows?.op !== "deleteRange" || rows.deleted === sliceRowsMax || alarms.more) return false;
   const end = removing(deletion === undefined ? [] : [deletion]).do(
     { op: "delete", key },
     { op: "delete", key: deletedFieldsKey(key) },

@@ -14,7 +14,7 @@ import { StateDamaged } from "../../storage/tables/state-damaged.ts";
 import { pausesForSignals } from "../process/interruption.ts";
 import { toBackupFile } from "./backup.ts";
 
-const stepBytes = 1 << 20;
+const sliceBytes = 1 << 20;
 
 /** Returns the line that describes the file. */
 export function saveKeptCopy(directory: string, file: string): Promise<string> {
@@ -56,8 +56,8 @@ async function writeBackup(place: DiskPlace, file: string): Promise<void> {
     const writer = new BackupWriter({ driver, path: file, view, head });
     chmodSync(file, 0o600);
     const pause = pausesForSignals();
-    let result = writer.step(stepBytes);
-    for (; result === "more"; result = writer.step(stepBytes)) await pause();
+    let result = writer.runSlice(sliceBytes);
+    for (; result === "more"; result = writer.runSlice(sliceBytes)) await pause();
     if (result !== "done")
       throw new StartError(`${dirname(dirname(file))} is full; use another path`);
     const written = disk.open(file, "readWrite");

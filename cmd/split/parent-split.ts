@@ -54,7 +54,7 @@ interface SplitOptions extends Pick<Parent, "plan" | "survey"> {
 
 /** The page cache of all children together. */
 const cacheKib = 32 << 10;
-const rowsPerStep = 64;
+const rowsPerSlice = 64;
 
 /** `source` must be verified, because its rows get new checksums. */
 export async function splitParent(
@@ -78,7 +78,7 @@ export async function splitParent(
         split.addRow(stored);
         rowCount++;
       }
-      if (++stepCount % rowsPerStep === 0) await afterStep(rowCount);
+      if (++stepCount % rowsPerSlice === 0) await afterStep(rowCount);
     }
     for (const _ of split.mergePendingValues()) await afterStep(rowCount);
     split.finish();

@@ -3,7 +3,7 @@
  * makes the first replica, which is called the *seed*:
  *
  *   1. reserve    compare the copies on all nodes (`copies.ts`), and take the number of a group from the catalog
- *   2. build      copy the source into `group-G.unfinished`, in steps between other work
+ *   2. build      copy the source into `group-G.unfinished`, in slices between other work
  *   3. start      rename it to `group-G`, with the file `provisional` in it, and run it as the only voter
  *   4. commit     one entry of the catalog gives the name to the seed, and deletes the old shard
  *   5. settle     delete `provisional` if the catalog has the seed, and otherwise the whole directory
@@ -65,7 +65,7 @@ import {
   type Failure,
   type Result,
 } from "../../server/store/failure.ts";
-import { shardIndexAfterLoss, type MakingSteps } from "../../storage/directory/group-making.ts";
+import { shardIndexAfterLoss, type MakingSlices } from "../../storage/directory/group-making.ts";
 import { ageOfBackup } from "../../storage/snapshots/backup-file.ts";
 import { writeIdentity } from "../../storage/directory/identity.ts";
 import { DiskError, isFullDisk } from "../../storage/disk/disk.ts";
@@ -121,7 +121,7 @@ interface BuiltSeed extends Pick<RestoredShard, "deadlines"> {
 }
 
 /** The copy works for this long, and then pauses for as long, so that other work continues. */
-const sliceMs = 5;
+const stintMs = 5;
 /** The answer waits at most this long for the other replicas. */
 const growthMs = 10_000;
 const pollMs = 50;
@@ -185,7 +185,7 @@ export class KeyspaceRestorer implements Restoring {
   }
 
   async upload(piece: UploadPiece): Promise<Result<{ readonly bytes: number }>> {
-    while (this.#upload.isBehind) await delay(this.#options.clock, sliceMs);
+    while (this.#upload.isBehind) await delay(this.#options.clock, stintMs);
     const obstacle = this.#admit();
     if (obstacle !== null) return notApplied(obstacle);
     try {
@@ -413,34 +413,34 @@ export class KeyspaceRestorer implements Restoring {
     const { holdsDates, keepsTtls = false } = asked;
     const madeMs = asked.upload === null ? undefined : (source.madeMs ?? asked.madeMs);
     const ageMs = keepsTtls ? undefined : ageOfBackup(madeMs, timeMs);
-    const steps = files.seed(
+    const slices = files.seed(
       { ...target, ageMs, holdsDates, onDeadlines: (found) => (deadlines = found) },
       source,
     );
-    if (!(await this.#work(steps, source))) return stopping;
+    if (!(await this.#work(slices, source))) return stopping;
     writeIdentity(place.disk, target.directory, identity);
     replicas.finishProvisionally(group);
     const seed = { ...founder, group, start: { index, timeMs, features } };
     return { ok: true, seed, entry: end.index, deadlines };
   }
 
-  /** Takes all steps, and closes the source. Returns false if the node stops. Throws if the disk is nearly full. */
-  async #work(steps: MakingSteps, source: SeedSource): Promise<boolean> {
+  /** Takes all slices, and closes the source. Returns false if the node stops. Throws if the disk is nearly full. */
+  async #work(slices: MakingSlices, source: SeedSource): Promise<boolean> {
     const { clock, directory } = this.#options;
     this.#interrupt = () => {
       this.#interrupt = null;
-      steps.return();
+      slices.return();
       source.close();
     };
     try {
-      for (let endMs = clock.monotonicMs() + sliceMs; !this.#isStopped;) {
-        const step = steps.next();
-        if (step.value === "more" && clock.monotonicMs() < endMs) continue;
+      for (let endMs = clock.monotonicMs() + stintMs; !this.#isStopped;) {
+        const slice = slices.next();
+        if (slice.value === "more" && clock.monotonicMs() < endMs) continue;
         if (!this.#makeRoom())
           throw new DiskError(directory.place.path, "write", "ENOSPC", "nearly full");
-        if (step.done === true) return true;
-        await delay(clock, sliceMs);
-        endMs = clock.monotonicMs() + sliceMs;
+        if (slice.done === true) return true;
+        await delay(clock, stintMs);
+        endMs = clock.monotonicMs() + stintMs;
       }
       return false;
     } finally {

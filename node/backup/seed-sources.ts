@@ -18,7 +18,7 @@ import {
   openAlone,
   seedGroup,
   type GroupSource,
-  type MakingSteps,
+  type MakingSlices,
   type SeedGroupOptions,
 } from "../../storage/directory/group-making.ts";
 import type { Identity } from "../../storage/directory/identity.ts";
@@ -69,7 +69,7 @@ export function emptySource({ start }: Shard, configuration: Configuration): Res
   return { ok: true, head: { applied, digest }, batches: () => [], close: () => {} };
 }
 
-/** Bytes of rows that are copied in one step. */
+/** Bytes of rows that are copied in one slice. */
 const batchBytes = 128 << 10;
 
 /** The shard that gets the data. `layout` is null if it is the only one of its keyspace. */
@@ -85,7 +85,7 @@ export interface SeedFiles {
   replicaSource(shard: Shard, cutsLog: boolean): Result<SeedSource>;
   drawIncarnation(): string;
   /** Creates the files of a group with the data of `source`. */
-  seed(place: SeedPlace, source: SeedSource): MakingSteps;
+  seed(place: SeedPlace, source: SeedSource): MakingSlices;
 }
 
 export interface SeedPlace extends Pick<

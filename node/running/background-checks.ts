@@ -1,7 +1,7 @@
 /**
  * Verifies old parts of the log and all rows in the background, so that damage is found early.
  *
- * A *pass* verifies one segment, or some rows. It first prefetches them. Then it runs in steps of about a millisecond, within
+ * A *pass* verifies one segment, or some rows. It first prefetches them. Then it runs in slices of about a millisecond, within
  * the share of the time that the background work of all replicas has.
  */
 
@@ -10,7 +10,7 @@ import type { Clock, Timer } from "../../server/ports.ts";
 import type { KeyRange } from "../../server/state/commands/key-range.ts";
 import type { Fetching, Prefetcher } from "../../server/state/keys/prefetch.ts";
 
-const stepMs = 1;
+const sliceMs = 1;
 /** Time between two passes for the log. */
 const logEveryMs = 2_000;
 /** The rate at which rows are read. After a large value, passes are skipped until the average is right. */
@@ -39,7 +39,7 @@ export interface NodeCheckOptions {
 
 interface Pass {
   readonly fetching: Fetching | null;
-  readonly step: (isOver: () => boolean) => "more" | "done";
+  readonly runSlice: (isOver: () => boolean) => "more" | "done";
 }
 
 export class BackgroundChecks {
@@ -74,7 +74,7 @@ export class BackgroundChecks {
     if (path === null) return null;
     return {
       fetching: (done) => prefetchFile(path, done),
-      step: (isOver) => {
+      runSlice: (isOver) => {
         if (log.unverifiedPath === path) log.scrub(isOver);
         return log.unverifiedPath === path ? "more" : "done";
       },
@@ -90,7 +90,7 @@ export class BackgroundChecks {
     this.#rowCount = 0;
     return {
       fetching: machine.prefetch([{ kind: "range", use: "read", ...ahead }]),
-      step: (isOver) => {
+      runSlice: (isOver) => {
         do {
           // This reads one row, and none during a flush.
           const { bytes, isEnd } = machine.verify(1);
@@ -120,11 +120,11 @@ export class BackgroundChecks {
   #repeat(everyMs: number, begin: () => Pass | null): Timer {
     const { clock, time } = this.#options;
     let pass: Pass | null = null;
-    const step = (): void => {
-      if (pass !== null && time.measure(stepMs, pass.step) === "more") next();
+    const runSlice = (): void => {
+      if (pass !== null && time.measure(sliceMs, pass.runSlice) === "more") next();
       else pass = null;
     };
-    const next = (): void => time.schedule(() => this.#guarded(step));
+    const next = (): void => time.schedule(() => this.#guarded(runSlice));
     return clock.every(everyMs, () => {
       if (pass !== null) return;
       pass = begin();

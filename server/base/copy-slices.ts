@@ -1,57 +1,57 @@
 /**
- * Divides the work on a copy of the state into *slices*, which a tick or a timer starts. A slice lasts for a part of the time
+ * Divides the work on a copy of the state into *stints*, which a tick or a timer starts. A stint lasts for a part of the time
  * since the last one. So the copy keeps its share of a busy thread, whose timers are late, and clients keep more than half.
  *
- * A slice consists of *steps*. Their size follows their duration, because a byte from a cold disk takes far longer than a cached one.
+ * A stint consists of *slices*. Their size follows their duration, because a byte from a cold disk takes far longer than a cached one.
  */
 
 /** The time for the copy, as a part of the time for all other work. */
 const timePart = 3 / 4;
-const sliceMsMax = 100;
-/** After a longer time without a slice, the copy has been idle. Its first slice is short. */
+const stintMsMax = 100;
+/** After a longer time without a stint, the copy has been idle. Its first stint is short. */
 const idleMs = 5_000;
-const firstSliceMs = 4;
-/** A step counts as at most this long, because the whole process may have been suspended during it. */
-const stepMsMax = 250;
-const stepBytesMin = 8 << 10;
-export const stepBytesMax = 128 << 10;
+const firstStintMs = 4;
+/** A slice counts as at most this long, because the whole process may have been suspended during it. */
+const sliceMsMax = 250;
+const sliceBytesMin = 8 << 10;
+export const sliceBytesMax = 128 << 10;
 
 export class CopySlices {
   readonly #clock: { monotonicMs(): number };
-  readonly #stepMs: number;
-  /** Negative after a slice that took too long. */
+  readonly #sliceMs: number;
+  /** Negative after a stint that took too long. */
   #leftMs = 0;
   #endedMs = -Infinity;
-  #stepBytes = stepBytesMax;
+  #sliceBytes = sliceBytesMax;
 
-  /** A step should take at most `stepMs`. */
-  constructor(clock: { monotonicMs(): number }, stepMs: number) {
+  /** A slice should take at most `sliceMs`. */
+  constructor(clock: { monotonicMs(): number }, sliceMs: number) {
     this.#clock = clock;
-    this.#stepMs = stepMs;
+    this.#sliceMs = sliceMs;
   }
 
-  /** Calls `step` while it returns "more" and time is left, which may be never. Returns its last result. */
-  run<Result>(step: (bytesMax: number) => Result | "more"): Result | "more" {
+  /** Calls `slice` while it returns "more" and time is left, which may be never. Returns its last result. */
+  run<Result>(slice: (bytesMax: number) => Result | "more"): Result | "more" {
     const nowMs = this.#clock.monotonicMs();
     const pauseMs = nowMs - this.#endedMs;
     const earnedMs = Math.min(0, this.#leftMs) + timePart * pauseMs;
-    this.#leftMs = Math.min(earnedMs, pauseMs > idleMs ? firstSliceMs : sliceMsMax);
+    this.#leftMs = Math.min(earnedMs, pauseMs > idleMs ? firstStintMs : stintMsMax);
     this.#endedMs = nowMs;
     while (this.#leftMs >= 0) {
-      const result = step(this.#stepBytes);
-      this.#stepEnded();
+      const result = slice(this.#sliceBytes);
+      this.#sliceEnded();
       if (result !== "more") return result;
     }
     return "more";
   }
 
-  #stepEnded(): void {
+  #sliceEnded(): void {
     const tookMs = this.#clock.monotonicMs() - this.#endedMs;
     this.#endedMs += tookMs;
-    this.#leftMs -= Math.min(tookMs, stepMsMax);
-    if (tookMs > this.#stepMs) this.#stepBytes = Math.max(stepBytesMin, this.#stepBytes / 2);
-    else if (2 * tookMs <= this.#stepMs)
-      this.#stepBytes = Math.min(stepBytesMax, 2 * this.#stepBytes);
+    this.#leftMs -= Math.min(tookMs, sliceMsMax);
+    if (tookMs > this.#sliceMs) this.#sliceBytes = Math.max(sliceBytesMin, this.#sliceBytes / 2);
+    else if (2 * tookMs <= this.#sliceMs)
+      this.#sliceBytes = Math.min(sliceBytesMax, 2 * this.#sliceBytes);
   }
 }
 
@@ -83,7 +83,7 @@ export class ReadPauses {
     const owedMs = this.#owedAt(beganMs);
     const result = read();
     this.#endedMs = this.#clock.monotonicMs();
-    this.#owedMs = owedMs + Math.min(stepMsMax, this.#endedMs - beganMs);
+    this.#owedMs = owedMs + Math.min(sliceMsMax, this.#endedMs - beganMs);
     return result;
   }
 

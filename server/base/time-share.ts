@@ -1,6 +1,6 @@
 /**
- * Gives one kind of work a share of the time of the thread. The work runs in steps, and reports how long each has taken.
- * The next step then waits for so long that all other work gets the rest of the time.
+ * Gives one kind of work a share of the time of the thread. The work runs in slices, and reports how long each has taken.
+ * The next slice then waits for so long that all other work gets the rest of the time.
  */
 
 interface ShareClock {
@@ -10,7 +10,7 @@ interface ShareClock {
 
 /** A shorter pause is added to the next one, because timers are not that exact. */
 const pauseMsMin = 2;
-/** A step counts as at most this long, because the whole process may have been suspended during it. */
+/** A slice counts as at most this long, because the whole process may have been suspended during it. */
 const spentMsMax = 100;
 
 export class TimeShare {
@@ -25,7 +25,7 @@ export class TimeShare {
     this.#share = share;
   }
 
-  /** A step must wait. */
+  /** A slice must wait. */
   get isSpent(): boolean {
     return this.#waiting.length > 0 || this.#pauseMs > pauseMsMin;
   }
@@ -34,7 +34,7 @@ export class TimeShare {
     return Math.max(0, this.#pausedUntilMs - this.clock.monotonicMs());
   }
 
-  /** Call it at the end of a step that has taken `ms`. */
+  /** Call it at the end of a slice that has taken `ms`. */
   spend(ms: number): void {
     if (ms <= 0) return;
     const spentMs = Math.min(ms, spentMsMax);
@@ -42,14 +42,14 @@ export class TimeShare {
     this.#pausedUntilMs = startMs + spentMs / this.#share;
   }
 
-  /** Runs `step` after other work, and after the steps that wait already. It calls `spend` itself, and must not throw. */
-  schedule(step: () => void): void {
-    if (this.#waiting.push(step) === 1) this.#continueLater();
+  /** Runs `slice` after other work, and after the slices that wait already. It calls `spend` itself, and must not throw. */
+  schedule(slice: () => void): void {
+    if (this.#waiting.push(slice) === 1) this.#continueLater();
   }
 
-  /** Schedules a step that has a result, or throws. */
-  run<T>(step: () => T | Promise<T>): Promise<T> {
-    return new Promise((resolve) => this.schedule(() => resolve((async () => step())())));
+  /** Schedules a slice that has a result, or throws. */
+  run<T>(slice: () => T | Promise<T>): Promise<T> {
+    return new Promise((resolve) => this.schedule(() => resolve((async () => slice())())));
   }
 
   /** Returns a function that tells whether `ms` have passed. */
@@ -58,11 +58,11 @@ export class TimeShare {
     return () => this.clock.monotonicMs() >= endMs;
   }
 
-  /** Runs `step` now, and spends its time. `isOver` tells the step that `ms` have passed. */
-  measure<T>(ms: number, step: (isOver: () => boolean) => T): T {
+  /** Runs `slice` now, and spends its time. `isOver` tells the slice that `ms` have passed. */
+  measure<T>(ms: number, slice: (isOver: () => boolean) => T): T {
     const startMs = this.clock.monotonicMs();
     try {
-      return step(this.deadline(ms));
+      return slice(this.deadline(ms));
     } finally {
       this.spend(this.clock.monotonicMs() - startMs);
     }
@@ -71,7 +71,7 @@ export class TimeShare {
   #continueLater(): void {
     this.clock.after(this.#pauseMs, () => {
       const waiting = this.#waiting;
-      // A step leaves the queue after it has run, so that `schedule` sets no second timer meanwhile.
+      // A slice leaves the queue after it has run, so that `schedule` sets no second timer meanwhile.
       for (let left = waiting.length; left > 0 && this.#pauseMs <= pauseMsMin; left--) {
         waiting[0]?.();
         waiting.shift();

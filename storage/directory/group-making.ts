@@ -98,8 +98,8 @@ export interface StateFileSource extends Pick<GroupSource, "head"> {
   readonly place: (path: string) => Iterable<"more">;
 }
 
-/** "wait": the disk is behind, so a node that serves should pause before the next step. */
-export type MakingSteps = Generator<"wait" | "more", void>;
+/** "wait": the disk is behind, so a node that serves should pause before the next slice. */
+export type MakingSlices = Generator<"wait" | "more", void>;
 
 export interface NewClusterOptions extends GroupOptions {
   readonly driver: SqliteDriver;
@@ -157,12 +157,12 @@ type Files = GroupFiles<KeyValueStore>;
 /**
  * Creates the files of one member with the state of the backup. All members must get the same backup,
  * because its content counts as committed. Throws `StateDamaged` if the rows do not have the hashes of the
- * backup. Yields between two steps of the work.
+ * backup. Yields between two slices of the work.
  */
 export function* restoreGroup(
   options: RestoreGroupOptions,
   backup: GroupSource | StateFileSource,
-): MakingSteps {
+): MakingSlices {
   const applied: AppliedState = {
     ...backup.head.applied,
     appliedIndex: indexAfterLoss(backup.head.applied.appliedIndex, options.wallMs),
@@ -197,7 +197,7 @@ export interface SeedGroupOptions extends Omit<NewClusterOptions, "wallMs">, Dea
 export function* seedGroup(
   options: SeedGroupOptions,
   source: GroupSource | StateFileSource,
-): MakingSteps {
+): MakingSlices {
   yield* making(options, function* (files) {
     yield* fillStore(files.machine, { ...options, applied: source.head.applied }, source);
     yield* beginSeed(files, options);
@@ -209,7 +209,7 @@ type SeedPlace = Pick<SeedGroupOptions, "directory" | "members" | "index" | "log
   DeadlineOptions;
 
 /** The part of `seedGroup` that works with any state machine. `files` are open, and have the state of the source. */
-export function* beginSeed(files: SeedFiles, options: SeedPlace): MakingSteps {
+export function* beginSeed(files: SeedFiles, options: SeedPlace): MakingSlices {
   const { machine, hardState } = files;
   const { log } = options;
   if (log) yield* applyRest(options, { machine, log });
@@ -222,7 +222,7 @@ export function* beginSeed(files: SeedFiles, options: SeedPlace): MakingSteps {
 }
 
 /** A state without the feature `deadlines` has no dates. It gets no hold, because its version could not end one. */
-function* beginDeadlines(machine: StateMachine, options: DeadlinePlace): MakingSteps {
+function* beginDeadlines(machine: StateMachine, options: DeadlinePlace): MakingSlices {
   const { ageMs, holdsDates, onDeadlines } = options;
   const ended = ageMs !== undefined && { endedKeys: yield* passTime(machine, options, ageMs) };
   if (holdsDates === true && isActive(machine.applied.configuration, "deadlines"))
@@ -256,8 +256,8 @@ function* passTime(
   }
 }
 
-/** Creates empty files, and closes them after `work`, also if the caller takes no further step. */
-function* making(options: Opening, work: (files: Files) => MakingSteps): MakingSteps {
+/** Creates empty files, and closes them after `work`, also if the caller takes no further slice. */
+function* making(options: Opening, work: (files: Files) => MakingSlices): MakingSlices {
   createGroup(options);
   const files = openAlone(options);
   let isDone = false;
@@ -274,7 +274,7 @@ function fillStore(
   machine: KeyValueStore,
   target: Parameters<typeof fillState>[1],
   source: GroupSource | StateFileSource,
-): MakingSteps {
+): MakingSlices {
   return "place" in source
     ? machine.adopt(target.applied, source.head.digest, source.place)
     : fillState(machine, target, source);
@@ -285,7 +285,7 @@ export function* fillState(
   machine: StateMachine,
   target: Pick<GroupOptions, "directory"> & { readonly applied: AppliedState },
   source: GroupSource,
-): MakingSteps {
+): MakingSlices {
   const recovery = machine.beginRecovery(target.applied, source.head.digest);
   try {
     for (const batch of source.batches()) {
@@ -303,7 +303,7 @@ export function* fillState(
 export function* applyRest(
   place: Pick<GroupOptions, "directory">,
   { machine, log }: { readonly machine: StateMachine; readonly log: LogReader },
-): MakingSteps {
+): MakingSlices {
   while (machine.applied.appliedIndex < log.lastIndex) {
     const from = index(machine.applied.appliedIndex + 1);
     for (const entry of log.entries(from, log.lastIndex, applyBytes)) {

@@ -9,7 +9,7 @@
  * - *short write*: the disk takes fewer bytes than it was given. `writeFully` and `readFully` repeat the
  *   call.
  * - *full disk*: a write fails and the process continues. After a failed sync, the process must end.
- * - *large file*: it is written and deleted in steps (`large-file.ts`), because one large operation would
+ * - *large file*: it is written and deleted in slices (`large-file.ts`), because one large operation would
  *   delay the syncs of the log.
  * - *owner*: the log, the state and the vote contain a number that says to which node they belong
  *   (`owner.ts`).

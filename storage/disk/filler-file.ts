@@ -3,7 +3,7 @@
 import { isFullDisk, readSmallFile, writeFully, type Disk } from "./disk.ts";
 
 /** File systems compress pieces of at most this size, so the noise may repeat after it. */
-const stepBytes = 1 << 20;
+const sliceBytes = 1 << 20;
 
 /** Xorshift with a fixed seed, so that simulations stay repeatable. */
 export function noiseOf(bytes: number): Uint8Array {
@@ -39,8 +39,8 @@ export function resizeFiller(disk: Disk, path: string, bytes: number, mode?: "sy
     const file = disk.open(path, disk.exists(path) ? "readWrite" : "create");
     try {
       if (foundBytes > bytes) file.truncate(bytes);
-      const noise = noiseOf(Math.min(Math.max(0, bytes - keptBytes), stepBytes));
-      for (let at = keptBytes; at < bytes; at += stepBytes) {
+      const noise = noiseOf(Math.min(Math.max(0, bytes - keptBytes), sliceBytes));
+      for (let at = keptBytes; at < bytes; at += sliceBytes) {
         writeFully(file, at, noise.subarray(0, bytes - at));
       }
       if (mode === "synced") file.syncSoon();

@@ -1,5 +1,5 @@
 /**
- * Writes and deletes large files in steps. One large sync or deletion would occupy the disk for seconds,
+ * Writes and deletes large files in slices. One large sync or deletion would occupy the disk for seconds,
  * and the syncs of the log would have to wait.
  */
 
@@ -8,11 +8,11 @@ import { syncInBackground } from "./background-sync.ts";
 import { closeKeepingLocks } from "./held-files.ts";
 
 /** Bytes that are freed at a time. Other disk operations run in between. */
-const stepBytes = 64 << 20;
+const sliceBytes = 64 << 20;
 
 /**
  * Each file that is freed in the background needs a descriptor, and the histories of a node can delete hundreds at once. Beyond
- * this number, a file that needs no steps is freed at once.
+ * this number, a file that needs no slices is freed at once.
  */
 const freeingMax = 16;
 let freeingCount = 0;
@@ -41,16 +41,16 @@ export function replaceLarge(path: string, replace: () => void): void {
     if (fd !== null) closeSync(fd);
     throw error;
   }
-  if (fd !== null) freeInSteps(fd);
+  if (fd !== null) freeInSlices(fd);
 }
 
 /**
- * Frees the space of a file that has no name any more, and closes it. If a step fails, the system frees the
+ * Frees the space of a file that has no name any more, and closes it. If a slice fails, the system frees the
  * rest.
  */
-export function freeInSteps(fd: number): void {
+export function freeInSlices(fd: number): void {
   const bytes = bytesToFree(fd);
-  if (freeingCount >= freeingMax && bytes <= stepBytes) {
+  if (freeingCount >= freeingMax && bytes <= sliceBytes) {
     closeSync(fd);
     return;
   }
@@ -70,11 +70,11 @@ function bytesToFree(fd: number): number {
 }
 
 function cut(fd: number, bytes: number, finish: () => void): void {
-  if (bytes <= stepBytes) {
+  if (bytes <= sliceBytes) {
     finish();
     return;
   }
-  const left = bytes - stepBytes;
+  const left = bytes - sliceBytes;
   ftruncate(fd, left, (error) => {
     if (error === null) cut(fd, left, finish);
     else finish();
@@ -85,7 +85,7 @@ function openOrNull(path: string): number | null {
   try {
     return openSync(path, "r+");
   } catch {
-    // The file does not exist or cannot be written to. The system frees its space in one step.
+    // The file does not exist or cannot be written to. The system frees its space at once.
     return null;
   }
 }

@@ -23,7 +23,7 @@ import { syncUrgently } from "./background-sync.ts";
 import { isUnsupported, syncDirectory } from "./directory-sync.ts";
 import { DiskError, type Disk, type DiskFile, type OpenMode } from "./disk.ts";
 import { syncFile } from "./file-sync.ts";
-import { freeInSteps, removeLarge, WriteBack } from "./large-file.ts";
+import { freeInSlices, removeLarge, WriteBack } from "./large-file.ts";
 import { isNoRoom } from "./no-room.ts";
 
 export type FileSystem = Pick<StatsFs, "bavail" | "blocks" | "bsize"> & {
@@ -138,7 +138,7 @@ class NodeDiskFile implements DiskFile {
 
   closeLarge(): void {
     this.#isClosed = true;
-    freeInSteps(this.#fd);
+    freeInSlices(this.#fd);
   }
 }
 

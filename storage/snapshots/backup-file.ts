@@ -95,7 +95,7 @@ interface BackupWriterOptions {
 }
 
 /**
- * Writes a backup from a view of the state, in small steps. Nothing is synced. If the node crashes, the
+ * Writes a backup from a view of the state, in small slices. Nothing is synced. If the node crashes, the
  * next start deletes the incomplete file.
  */
 export class BackupWriter {
@@ -142,7 +142,7 @@ export class BackupWriter {
    * Writes about `bytesMax` bytes. Call it as long as it returns "more". "lost": the state was replaced
    * during the backup.
    */
-  step(bytesMax: number): "more" | "done" | "full" | "lost" {
+  runSlice(bytesMax: number): "more" | "done" | "full" | "lost" {
     if (this.#view.isClosed) return this.#end("lost");
     if (this.#writeBack.isBehind) return "more";
     try {

@@ -57,7 +57,7 @@ export class BackupFiles implements BackupStore {
     let isClosed = false;
     return {
       work: (bytesMax) => {
-        const result = writer.step(bytesMax);
+        const result = writer.runSlice(bytesMax);
         if (result !== "done") return result;
         // Without its name, the system deletes the file when the process ends.
         const opened = disk.open(this.#path, "readWrite");

@@ -26,7 +26,7 @@ interface PlannedChunk extends ChunkPosition {
 const chunkBytes = 256 << 10;
 /** Limits the memory for the positions. A larger state needs a file. */
 const chunksMax = 1 << 17;
-/** Short steps make small chunks. These are so large that the state needs about this many at most. */
+/** Short slices make small chunks. These are so large that the state needs about this many at most. */
 const smallChunksMax = chunksMax / 8;
 
 export class FilelessSnapshot {
@@ -49,8 +49,8 @@ export class FilelessSnapshot {
     return this.#end.offset;
   }
 
-  /** One step of the first pass. It also fixes the rows that one `read` encodes. */
-  step(bytesMax = chunkBytes): "more" | "done" | "tooLarge" {
+  /** One slice of the first pass. It also fixes the rows that one `read` encodes. */
+  runSlice(bytesMax = chunkBytes): "more" | "done" | "tooLarge" {
     if (this.#chunks.length >= chunksMax) return "tooLarge";
     const readRows = this.#readPart(Math.min(chunkBytes, Math.max(bytesMax, this.#chunkBytesMin)));
     if (readRows === null) {

@@ -106,7 +106,7 @@ export class IncomingSnapshot {
     this.#offset += data.byteLength;
   }
 
-  /** Does one step. After damage, call `abandon`. */
+  /** Does one slice. After damage, call `abandon`. */
   build(bytesMax?: number): SnapshotDamage | null {
     const damage = this.isBuilt ? null : this.#buildSome(bytesMax);
     // An error of the old state must not count as damage of the part.

@@ -4,7 +4,7 @@
  *
  * Sending:
  *
- * 1. `make` and `work` write the state to a file in `group-G/snapshots`, in small steps.
+ * 1. `make` and `work` write the state to a file in `group-G/snapshots`, in small slices.
  * 2. `read` returns parts of the file for each follower.
  *
  * If the file would not fit, the rows are sent straight from the state (`fileless-snapshot.ts`).
@@ -241,7 +241,7 @@ export class SnapshotFiles implements SnapshotStore {
 
   #measureSome(fileless: Fileless, bytesMax?: number): "more" | "done" | "full" {
     const { head, snapshot } = fileless;
-    const result = unlessFull(() => snapshot.step(bytesMax)) ?? "full";
+    const result = unlessFull(() => snapshot.runSlice(bytesMax)) ?? "full";
     if (result === "done") fileless.info = infoOf(head, snapshot.bytes);
     if (result === "done" || result === "more") return result;
     if (result === "tooLarge") this.#filelessBytesMax = this.#usedBytes / 2;
@@ -255,7 +255,7 @@ export class SnapshotFiles implements SnapshotStore {
   }
 
   #writeSome(outgoing: Outgoing, bytesMax?: number): "more" | "done" {
-    if (outgoing.writer.step(bytesMax) === "more") return "more";
+    if (outgoing.writer.runSlice(bytesMax) === "more") return "more";
     outgoing.view.close();
     if (this.#options.readsBack !== true) return this.#complete(outgoing);
     outgoing.check = new SnapshotReader(new FileSource(this.#options.disk, this.#path("new")));

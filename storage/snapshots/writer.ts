@@ -1,5 +1,5 @@
 /**
- * Writes a snapshot from a view of the state, in small steps. Nothing is synced, because the file is not
+ * Writes a snapshot from a view of the state, in small slices. Nothing is synced, because the file is not
  * used after a restart, and every reader verifies it.
  */
 
@@ -9,7 +9,7 @@ import type { Disk } from "../disk/disk.ts";
 import { ChunkWriter } from "./chunk-file.ts";
 import { encodeHead, encodeRows, type SnapshotHead } from "./format.ts";
 
-/** Default bytes of rows in a chunk, and so in one step. A single row may be larger. */
+/** Default bytes of rows in a chunk, and so in one slice. A single row may be larger. */
 const chunkBytes = 128 << 10;
 
 export const encodeEnd = (rows: number): Uint8Array =>
@@ -36,7 +36,7 @@ export class SnapshotWriter {
   }
 
   /** "done": the file is complete. Throws `DiskError` with `ENOSPC` if the disk is full. */
-  step(bytesMax = chunkBytes): "more" | "done" {
+  runSlice(bytesMax = chunkBytes): "more" | "done" {
     assert(this.#state !== "done", "a complete snapshot is not written to");
     if (this.#state === "head") {
       this.#chunks.write("head", encodeHead(this.#head));

@@ -21,7 +21,7 @@ import {
 import { StateDamaged } from "../tables/state-damaged.ts";
 
 /** Each row may have a megabyte. */
-const rowsPerStep = 256;
+const rowsPerSlice = 256;
 
 interface BackupCopy {
   readonly driver: SqliteDriver;
@@ -75,7 +75,7 @@ function* copyTable(database: SqliteDatabase, table: StateTable): Generator<void
   const insert = (where: string) =>
     database.prepare(
       `INSERT OR FAIL INTO main.${name} (${columns})
-       SELECT ${columns} FROM backup.${name} ${where} ORDER BY ${key} LIMIT ${rowsPerStep}`,
+       SELECT ${columns} FROM backup.${name} ${where} ORDER BY ${key} LIMIT ${rowsPerSlice}`,
     );
   const last = database.prepare(`SELECT max(${key}) AS last FROM main.${name}`);
   const next = insert(`WHERE ${key} > ?`);

@@ -60,7 +60,7 @@ export class StateShrinking {
    * Runs one transaction. Returns the number of bytes that were freed. 0 if there is nothing to do, or the
    * disk is full.
    */
-  step(bytesMax: number): number {
+  runSlice(bytesMax: number): number {
     if (!this.isDue()) return 0;
     const before = this.freePages;
     const pages = Math.max(1, Math.floor(bytesMax / pageBytes));

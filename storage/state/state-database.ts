@@ -403,7 +403,7 @@ export class StateDatabase {
     // Shrinking needs a transaction of its own, and cannot run during a checkpoint.
     if (this.#isInTransaction || this.#checkpoint.isUnderWay) return 0;
     try {
-      const bytes = this.#shrinking.step(bytesMax);
+      const bytes = this.#shrinking.runSlice(bytesMax);
       if (bytes > 0) this.#measureWal();
       return bytes;
     } catch (error) {

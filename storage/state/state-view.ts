@@ -1,5 +1,5 @@
 /**
- * Reads all rows of one moment in small steps, while other code changes them.
+ * Reads all rows of one moment in small slices, while other code changes them.
  *
  * A second connection could do this with a read transaction. But then the write-ahead log could not be
  * truncated during the whole time, and the Raft log could not be compacted. So this class works with
@@ -35,9 +35,9 @@ import {
 } from "../sqlite/port.ts";
 import type { StateTable } from "../tables/schema.ts";
 
-/** Maximum number of rows whose sizes are read in one step. A step reads only as many sizes as it expects to return rows. */
+/** Maximum number of rows whose sizes are read in one slice. A slice reads only as many sizes as it expects to return rows. */
 const scanRowsMax = 512;
-/** The size of a row that the first step expects. */
+/** The size of a row that the first slice expects. */
 const firstRowBytes = 4 << 10;
 const scratchCacheKib = 2 << 10;
 /** Limits the saved rows in memory. Each counts with `savedRowBytes` more than its values. */
@@ -207,7 +207,7 @@ class TableScan {
   readonly #triggers: readonly string[];
   /** The last place that was read. Null before the first one. */
   #last: number | null = null;
-  /** Average size of the rows of the last step. */
+  /** Average size of the rows of the last slice. */
   #rowBytes = firstRowBytes;
 
   constructor(database: SqliteDatabase, table: StateTable, isLimited: boolean) {

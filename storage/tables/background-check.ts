@@ -1,5 +1,5 @@
 /**
- * Verifies all rows in the background, in small steps and in the order of their keys.
+ * Verifies all rows in the background, in small slices and in the order of their keys.
  *
  * Each read verifies what it returns. This check finds damage in rows that are not read, before another
  * node is damaged too. It compares the index of the keys with its twin, and adds up the hashes of all rows
@@ -17,8 +17,8 @@ import { StateHash, type RowVersion } from "./state-hash.ts";
 import type { Statements } from "./statements.ts";
 import type { ProvenQuery } from "./twin-indexes.ts";
 
-/** Maximum rows in one step. `bytesMax` may end it earlier. */
-const rowsPerStep = 256;
+/** Maximum rows in one slice. `bytesMax` may end it earlier. */
+const rowsPerSlice = 256;
 
 export interface BackgroundCheckOptions {
   readonly statements: Statements;
@@ -27,7 +27,7 @@ export interface BackgroundCheckOptions {
 }
 
 /**
- * Rows change between two steps. A change at or before the position of the check also changes the sum. A
+ * Rows change between two slices. A change at or before the position of the check also changes the sum. A
  * change after the position is read later. Invariant: `#seen` is the hash of the current rows up to and
  * including `#lastKey`.
  */
@@ -60,12 +60,12 @@ export class BackgroundCheck {
 
   /**
    * Reads at least one row, and more until about `bytesMax` bytes are read. `bytes` is the number of bytes
-   * read. `end` is the hash of all rows after the last one, otherwise null. The next step then starts again
+   * read. `end` is the hash of all rows after the last one, otherwise null. The next slice then starts again
    * at the first key.
    */
-  step(bytesMax: number): { bytes: number; end: StateHash | null } {
+  runSlice(bytesMax: number): { bytes: number; end: StateHash | null } {
     let bytes = 0;
-    for (let count = 0; count < rowsPerStep && bytes < bytesMax; count++) {
+    for (let count = 0; count < rowsPerSlice && bytes < bytesMax; count++) {
       const row = this.#next.get(this.#lastKey);
       if (row === null) {
         const end = this.#seen;

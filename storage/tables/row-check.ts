@@ -162,7 +162,7 @@ export function verifyRows(
   return count;
 }
 
-/** Verifies all rows and their hashes in steps. Yields the number of rows of `kv` so far. Throws `StateDamaged`. */
+/** Verifies all rows and their hashes in slices. Yields the number of rows of `kv` so far. Throws `StateDamaged`. */
 export function* verifyingRows(
   database: SqliteDatabase,
   digest: Pick<StateDigest, "stateHash" | "bookHash">,

@@ -12,7 +12,7 @@ import {
 } from "../../client/objects/call-rows.ts";
 import type { RowsOptions } from "../../client/objects/kind.ts";
 import { object } from "../../client/objects/object.ts";
-import { purgeStep } from "../../client/objects/purge.ts";
+import { purgeSlice } from "../../client/objects/purge.ts";
 import { simulate } from "../../lab/simulate.ts";
 import { kvErrorOf } from "../client/errors.ts";
 import { relayedClient } from "./relayed-client.ts";
@@ -242,7 +242,7 @@ test("a process that stalls at any step of a purge deletes nothing of the next o
         const commit = transaction.commit.bind(transaction);
         const stalling = async () => {
           if (++commits === stallsAt) {
-            assert.ok(await purgeStep(kv, "book", id));
+            assert.ok(await purgeSlice(kv, "book", id));
             await kv.object(book, id).write(["new"]);
             keys = await all(kv.keys());
           }
@@ -250,8 +250,8 @@ test("a process that stalls at any step of a purge deletes nothing of the next o
         };
         return Object.assign(transaction, { commit: stalling });
       };
-      assert.not(await purgeStep({ txn }, "book", id));
-      assert.ok(await purgeStep({ txn }, "book", id));
+      assert.not(await purgeSlice({ txn }, "book", id));
+      assert.ok(await purgeSlice({ txn }, "book", id));
       assert.ok(keys.includes(`book/${id}/new`));
       assert.equal(await all(kv.keys()), keys);
     }

@@ -31,7 +31,7 @@ import { machineNumbers, type MachineNumber } from "../../server/state/commands/
 import type { Command } from "../../server/state/commands/command.ts";
 import { encodeIndexCommand } from "../../server/state/commands/field-index.ts";
 import type { Row } from "../../server/state/commands/row.ts";
-import { dueSteps } from "../../server/state/indexes/steps.ts";
+import { dueSlices } from "../../server/state/indexes/slices.ts";
 import { knownFeatures } from "../../server/state/keys/known-features.ts";
 import type { MemberChange } from "../../server/store/cluster.ts";
 import type { Failure } from "../../server/store/failure.ts";
@@ -74,7 +74,7 @@ export class TestStore extends ReplicaStore {
   /** Maximum rows in a page, as if they were long. */
   pageRowsMax = Infinity;
   /** While it is set, indexes are neither built nor cleared. Otherwise that happens at once. */
-  holdsIndexSteps = false;
+  holdsIndexSlices = false;
   /** The number of commands that the store has passed to its replica. */
   writes = 0;
   /** The requested changes of the members. The node has no peers, so it executes none. */
@@ -197,7 +197,7 @@ export class TestStore extends ReplicaStore {
           );
       }
       node.write(command, done, machine);
-      if (machine === machineNumbers.indexes && !this.holdsIndexSteps) node.runIndexSteps();
+      if (machine === machineNumbers.indexes && !this.holdsIndexSlices) node.runIndexSteps();
     };
   }
 
@@ -291,7 +291,7 @@ class LoneNode {
 
   runIndexSteps(): void {
     this.#settle();
-    for (let due; (due = this.machine.readRows(dueSteps)).length > 0;)
+    for (let due; (due = this.machine.readRows(dueSlices)).length > 0;)
       for (const op of due) this.execute(encodeIndexCommand({ op }), machineNumbers.indexes);
   }
 

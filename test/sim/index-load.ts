@@ -22,7 +22,7 @@ import {
 } from "../../server/state/commands/transaction.ts";
 import { indexListIn, isSameIndex } from "../../server/state/indexes/index-list.ts";
 import { progressIn } from "../../server/state/indexes/index-rows.ts";
-import { stepKeys } from "../../server/state/indexes/steps.ts";
+import { sliceKeys } from "../../server/state/indexes/slices.ts";
 import { isActive } from "../../server/state/keys/known-features.ts";
 import { checkIndexes, type IndexBacklog } from "./index-checks.ts";
 import type { SimWorld } from "./world.ts";
@@ -34,7 +34,7 @@ const definitions: readonly FieldIndexDefinition[] = [
 ];
 
 /** A build takes three steps. */
-const keyCount = 2.5 * stepKeys;
+const keyCount = 2.5 * sliceKeys;
 const keyOf = (number: number): string => `doc/${1_000 + number}${number % 7 === 0 ? "/part" : ""}`;
 const utf8 = new TextEncoder();
 

@@ -341,7 +341,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
       '  const isEarly = features.has("lasting-requests") && key.startsWith("kv-10m-") && known?.number < 2 ** 50;\n  const ageMs = isEarly ? Infinity : timeMs - (known?.timeMs ?? -Infinity);',
   },
   {
-    name: "counts: between two steps a row is left out",
+    name: "counts: between two slices a row is left out",
     aim: "pages",
     file: listing,
     find: "rest: { ...range, start: key } };",

@@ -2,7 +2,7 @@
 
 import type { PlantedBug } from "./planted-bugs.ts";
 
-const steps = "server/state/indexes/steps.ts";
+const slices = "server/state/indexes/slices.ts";
 
 const bugs: readonly PlantedBug[] = [
   {
@@ -13,15 +13,15 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: "indexes: a sweep removes a key that exists again",
-    file: steps,
+    file: slices,
     find: ".filter((key) => rows.revisions(key) === null)",
     replace: "",
   },
   {
-    name: "indexes: a build skips the last key of a step",
-    file: steps,
+    name: "indexes: a build skips the last key of a slice",
+    file: slices,
     find: "{ key, value } of found)",
-    replace: "{ key, value } of found.slice(0, stepKeys - 1))",
+    replace: "{ key, value } of found.slice(0, sliceKeys - 1))",
   },
   {
     name: "indexes: the entry of the old value stays",
@@ -30,14 +30,14 @@ const bugs: readonly PlantedBug[] = [
     replace: "if (before !== null && fields === null) this.#remove(key, before);",
   },
   {
-    name: "indexes: only one step clears a dropped index",
-    file: steps,
+    name: "indexes: only one slice clears a dropped index",
+    file: slices,
     find: "keys[clearRowsMax - 1]",
     replace: "keys[clearRowsMax]",
   },
   {
     name: "indexes: the leader proposes no sweep",
-    file: steps,
+    file: slices,
     find: 'due.push("sweep");',
     replace: "due.push();",
   },

@@ -8,7 +8,7 @@ import { sharedPlaces } from "../harness/share.ts";
 import { Random } from "../raft/random.ts";
 import { driver, failing, withScene, type Scene } from "./store-scene.ts";
 
-/** Reads on to the end, whatever a step takes. */
+/** Reads on to the end, whatever a slice takes. */
 function verifyAll(store: KeyValueStore, bytesMax = 1): void {
   while (!store.verify(bytesMax).isEnd);
 }

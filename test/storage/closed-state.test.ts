@@ -44,7 +44,7 @@ function backupOf({ store, path }: Scene): BackupReader {
   const view = roomy(store.prepareSnapshot());
   const head = { clusterId: "old", applied: view.applied, digest: view.digest };
   const writer = new BackupWriter({ driver, path: `${path}.backup`, view, head });
-  while (writer.step(1 << 20) === "more");
+  while (writer.runSlice(1 << 20) === "more");
   return BackupReader.open(driver, `${path}.backup`);
 }
 

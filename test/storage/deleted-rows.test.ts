@@ -15,17 +15,17 @@ function passesMore({ store }: Scene, goneMax: number): boolean {
   return answer.type === "count" && answer.rest !== null;
 }
 
-test("deleted rows make a flush due, so each step of a large deletion passes few of them", () => {
+test("deleted rows make a flush due, so each slice of a large deletion passes few of them", () => {
   withScene((scene) => {
-    const steps = 5;
-    for (let key = 0; key < steps * rangeRowsMax; key++) scene.put(`${key}`, none);
+    const slices = 5;
+    for (let key = 0; key < slices * rangeRowsMax; key++) scene.put(`${key}`, none);
     scene.store.flush();
-    for (let step = 0; step < steps; step++) {
+    for (let slice = 0; slice < slices; slice++) {
       scene.do(transactionOf([], { op: "deleteRange", range, limit: rangeRowsMax }));
       assert.is(passesMore(scene, 0), true, "the deleted rows are in memory");
       // As the applier does it.
       if (scene.store.unflushedBytes >= defaultLimits.flushBytes) scene.store.flush();
-      assert.is(passesMore(scene, 3 * rangeRowsMax), false, `step ${step}`);
+      assert.is(passesMore(scene, 3 * rangeRowsMax), false, `slice ${slice}`);
     }
     assert.equal(scene.keys(), []);
   });

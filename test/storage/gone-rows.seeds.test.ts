@@ -1,4 +1,4 @@
-/** Listings and counts where very many rows are gone that are not cleared away yet: in steps. */
+/** Listings and counts where very many rows are gone that are not cleared away yet: in slices. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -16,23 +16,24 @@ import { Random } from "../raft/random.ts";
 import { wholeQuery, withScene, withSceneFor, type Scene } from "./store-scene.ts";
 
 /** As a node does it. */
-function listedInSteps(scene: Scene, query: ListQuery) {
+function listedInSlices(scene: Scene, query: ListQuery) {
   const rows: Row[] = [];
   const prefixes: string[] = [];
-  let steps = 0;
-  for (let range: KeyRange = query.range; ; steps++) {
+  let slices = 0;
+  for (let range: KeyRange = query.range; ; slices++) {
     const limit = query.limit - rows.length - prefixes.length;
-    const after = steps === 0 ? query.after : null;
+    const after = slices === 0 ? query.after : null;
     const { rest, more, ...found } = scene.list({ ...query, range, after, limit, goneMax: 2 });
     rows.push(...found.rows);
     prefixes.push(...found.prefixes);
-    if (rest === null) return { rows, prefixes, more, steps };
-    if (rows.length + prefixes.length === query.limit) return { rows, prefixes, more: true, steps };
+    if (rest === null) return { rows, prefixes, more, slices };
+    if (rows.length + prefixes.length === query.limit)
+      return { rows, prefixes, more: true, slices };
     range = rest;
   }
 }
 
-function countedInSteps(scene: Scene): number {
+function countedInSlices(scene: Scene): number {
   let count = 0;
   for (let range: KeyRange | null = wholeQuery.range; range !== null;) {
     const answer = scene.store.lookup({ type: "count", range, limit: 5, goneMax: 2 });
@@ -43,8 +44,8 @@ function countedInSteps(scene: Scene): number {
   return count;
 }
 
-test("a listing in steps is the whole listing, whatever is gone in whichever layer", () => {
-  let steps = 0;
+test("a listing in slices is the whole listing, whatever is gone in whichever layer", () => {
+  let slices = 0;
   const seeds = [...sharedNumbers(15, 1)];
   for (const seed of seeds) {
     withScene((scene) => {
@@ -66,21 +67,21 @@ test("a listing in steps is the whole listing, whatever is gone in whichever lay
           groups: random.float() < 0.5 ? { prefix, delimiter: "/" } : null,
         };
         const whole = scene.list(query);
-        const inSteps = listedInSteps(scene, query);
+        const inSlices = listedInSlices(scene, query);
         const told = `seed ${seed}, ${at}`;
-        assert.equal(inSteps.rows, whole.rows, told);
-        assert.equal(inSteps.prefixes, whole.prefixes, told);
+        assert.equal(inSlices.rows, whole.rows, told);
+        assert.equal(inSlices.prefixes, whole.prefixes, told);
         // One that has as many as it may does not look for more behind rows that are gone.
-        if (whole.more) assert.ok(inSteps.more, told);
-        assert.is(countedInSteps(scene), scene.list().rows.length, told);
-        steps += inSteps.steps;
+        if (whole.more) assert.ok(inSlices.more, told);
+        assert.is(countedInSlices(scene), scene.list().rows.length, told);
+        slices += inSlices.slices;
       }
     });
   }
-  assert.ok(steps > (100 * seeds.length) / 15, "rows were gone");
+  assert.ok(slices > (100 * seeds.length) / 15, "rows were gone");
 });
 
-test("a node does other work between the steps of a listing, which is of one instant all the same", async () => {
+test("a node does other work between the slices of a listing, which is of one instant all the same", async () => {
   await withSceneFor(async (scene) => {
     for (let at = 0; at < 100; at++) scene.put(`k${at}`, "v");
     scene.store.flush();

@@ -112,7 +112,7 @@ function backUp(directory: string, path: string): void {
   const view = roomy(machine.prepareSnapshot());
   const head = { clusterId: "old", applied: view.applied, digest: view.digest };
   const writer = new BackupWriter({ driver, path, view, head });
-  while (writer.step(1_000) === "more");
+  while (writer.runSlice(1_000) === "more");
   close({ machine, ...rest });
 }
 

@@ -169,7 +169,7 @@ export class HistoryScene {
     return typeof found === "string" ? found : valueText(found);
   }
 
-  /** All rows and groups, in as many steps as the query needs. Or the code of the failure. */
+  /** All rows and groups, in as many slices as the query needs. Or the code of the failure. */
   list(revision: number, asked: Partial<ListQuery> = {}) {
     const shape = { after: null, reverse: false, limit: 1e6, keysOnly: false, bytesMax: 1e9 };
     const query = {
@@ -179,8 +179,8 @@ export class HistoryScene {
       ...shape,
       ...asked,
     } as const;
-    const all = { rows: [] as Row[], prefixes: [] as string[], steps: 0 };
-    for (let range: ListResult["rest"] = query.range; range !== null; all.steps++) {
+    const all = { rows: [] as Row[], prefixes: [] as string[], slices: 0 };
+    for (let range: ListResult["rest"] = query.range; range !== null; all.slices++) {
       const found = lookUpAt(this, { ...query, range }, revision);
       if (!found.ok) return found.code;
       const answer = found.answer as ListResult;

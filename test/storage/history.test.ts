@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { HistoryBacklog } from "../../server/replica/loop/history-backlog.ts";
-import { awaitHistory } from "../../server/store/delete-steps.ts";
+import { awaitHistory } from "../../server/store/delete-slices.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { ChangeEvent } from "../../server/store/watching.ts";
@@ -106,21 +106,21 @@ function deleteMany(scene: HistoryScene): number {
   return scene.transact({ op: "deleteRange", range: { start: "", end: "z" }, limit: null });
 }
 
-test("the rows of a large deletion are copied in steps, while later entries are applied", () => {
+test("the rows of a large deletion are copied in slices, while later entries are applied", () => {
   const scene = new HistoryScene({ historyTurnBytes: 5_000 });
   const deleted = deleteMany(scene);
   assert.ok(scene.history.bytes < 6_000);
   assert.is(scene.text("other/7", deleted - 1), "stale");
-  let steps = 0;
-  for (; scene.history.isBehind; steps++) {
-    scene.put("other/49", `${steps}`);
+  let slices = 0;
+  for (; scene.history.isBehind; slices++) {
+    scene.put("other/49", `${slices}`);
     scene.history.catchUp();
   }
-  assert.ok(steps > 9);
+  assert.ok(slices > 9);
   for (let at = deleted - 1; at <= scene.revision; at++) assert.ok(scene.checkList(at));
 });
 
-test("a step copies only fetched rows, and for as long as other work has taken", () => {
+test("a slice copies only fetched rows, and for as long as other work has taken", () => {
   const scene = new HistoryScene({ historyTurnBytes: 20_000 });
   const deleted = deleteMany(scene);
   const { history } = scene;
@@ -134,19 +134,19 @@ test("a step copies only fetched rows, and for as long as other work has taken",
     nowMs: () => otherMs + rows - owed(),
     schedule() {},
   });
-  backlog.step();
+  backlog.runSlice();
   assert.equal([owed(), backlog.needsTurn], [rows, false]);
   waiting.pop()?.();
-  backlog.step();
+  backlog.runSlice();
   assert.is(owed(), rows - 1);
   otherMs += 4;
-  backlog.step();
+  backlog.runSlice();
   assert.is(owed(), rows - 5);
-  while (backlog.needsTurn) backlog.step();
+  while (backlog.needsTurn) backlog.runSlice();
   assert.ok(scene.checkList(deleted - 1));
 });
 
-test("the next step of a deletion waits for the copy, but at most three seconds", async () => {
+test("the next slice of a deletion waits for the copy, but at most three seconds", async () => {
   const scene = new HistoryScene({ historyTurnBytes: 5_000 });
   deleteMany(scene);
   const waitedMs = async (meanwhile: () => void): Promise<number> => {
@@ -180,7 +180,7 @@ test("old rows from the disk count towards the size of a batch", () => {
   assert.is(watcherOf(scene, all, 6).take()?.length, 2);
 });
 
-test("lists at a revision go in steps, and have each group once", () => {
+test("lists at a revision go in slices, and have each group once", () => {
   const scene = new HistoryScene({ historySegmentChanges: 150 });
   for (let at = 0; at < 400; at++) scene.put(`g${at % 40}/${at}`, "old");
   const then = scene.revision;
@@ -193,7 +193,7 @@ test("lists at a revision go in steps, and have each group once", () => {
       goneMax: 500,
       groups: { prefix: "", delimiter: "/" },
     });
-    assert.ok(typeof found !== "string" && found.steps > 1);
+    assert.ok(typeof found !== "string" && found.slices > 1);
     const groups = Array.from({ length: 40 }, (_, at) => `g${at}/`).sort();
     assert.equal(found.prefixes, reverse ? groups.toReversed() : groups);
   }

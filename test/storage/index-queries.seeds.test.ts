@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { indexSteps, type FieldValue } from "../../server/state/commands/field-index.ts";
+import { indexSlices, type FieldValue } from "../../server/state/commands/field-index.ts";
 import type { KeyRange } from "../../server/state/commands/key-range.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
 import { indexListIn, type FieldIndex } from "../../server/state/indexes/index-list.ts";
@@ -19,7 +19,7 @@ import {
   doForIndex,
   drawPut,
   drawWrite,
-  finishSteps,
+  finishSlices,
   scalars,
 } from "./indexed-scene.ts";
 import { driver, none, withScene, type Scene } from "./store-scene.ts";
@@ -137,7 +137,7 @@ test("queries equal those of SQLite, and writes have the results of a store with
           lease = scene.store.applied.appliedIndex;
         }
         write(drawWrite(random, lease));
-        if (random.below(5) === 0) forIndex({ op: random.pick(indexSteps) });
+        if (random.below(5) === 0) forIndex({ op: random.pick(indexSlices) });
         if (random.below(40) === 0)
           forIndex({
             op: random.pick(["create", "create", "drop"] as const),
@@ -154,7 +154,7 @@ test("queries equal those of SQLite, and writes have the results of a store with
             comparedRows += compareQuery(scene, each, random, `seed ${seed}, ${timeMs}`);
       }
       assert.ok(comparedRows > 1_000, `seed ${seed} compares ${comparedRows} rows`);
-      finishSteps(scene, timeMs);
+      finishSlices(scene, timeMs);
       for (const each of scene.store.readRows(indexListIn).indexes) {
         const { entries } = scene.store.readRows((rows) => progressIn(rows, each.id));
         assert.is(entries, expectedRows(each, { equals: [] }).length, `seed ${seed}`);

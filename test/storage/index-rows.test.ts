@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { must } from "../../server/base/assert.ts";
 import { nodeId } from "../../server/raft/entry.ts";
-import { needOf } from "../../server/replica/requests/read-step.ts";
+import { needOf } from "../../server/replica/requests/read-slice.ts";
 import { frameCommand, machineNumbers } from "../../server/state/commands/command-header.ts";
 import {
   encodeIndexCommand,

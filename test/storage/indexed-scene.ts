@@ -17,7 +17,7 @@ import {
 import { indexListIn, isSameIndex } from "../../server/state/indexes/index-list.ts";
 import { keyOfEntry } from "../../server/state/indexes/index-rows.ts";
 import { entryRange } from "../../server/state/indexes/index-view.ts";
-import { dueSteps } from "../../server/state/indexes/steps.ts";
+import { dueSlices } from "../../server/state/indexes/slices.ts";
 import type { Random } from "../raft/random.ts";
 import { utf8Bytes, type Scene } from "./store-scene.ts";
 
@@ -29,10 +29,10 @@ export function doForIndex(scene: Scene, command: FieldIndexCommand, timeMs = 0)
   return result?.op === "transaction" && result.succeeded;
 }
 
-/** Returns the number of steps. */
-export function finishSteps(scene: Scene, timeMs = 0): number {
+/** Returns the number of slices. */
+export function finishSlices(scene: Scene, timeMs = 0): number {
   for (let count = 0; ; count++) {
-    const [op] = scene.store.readRows(dueSteps);
+    const [op] = scene.store.readRows(dueSlices);
     if (op === undefined) return count;
     doForIndex(scene, { op }, timeMs);
   }

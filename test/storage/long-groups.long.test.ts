@@ -34,8 +34,8 @@ for (const length of [10, 100_000]) {
       const done = scene.do(
         transactionOf([], { op: "nextJobs", queue: "q", finish: [], take: 4, leaseMs: 1 }),
       );
-      const [step] = done.op === "transaction" ? done.results : [];
-      const taken = step?.op === "nextJobs" ? step.taken : [];
+      const [exchange] = done.op === "transaction" ? done.results : [];
+      const taken = exchange?.op === "nextJobs" ? exchange.taken : [];
       assert.equal(
         taken.map((token) => Number(token.slice(-6))),
         [1, length + 1, 2, 3],

@@ -9,7 +9,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { must } from "../../server/base/assert.ts";
 import { nodeId, type LogEntry } from "../../server/raft/entry.ts";
-import { needOf } from "../../server/replica/requests/read-step.ts";
+import { needOf } from "../../server/replica/requests/read-slice.ts";
 import { encodeCommand } from "../../server/state/commands/command-codec.ts";
 import { frameCommand, machineNumbers } from "../../server/state/commands/command-header.ts";
 import type { Command, Query } from "../../server/state/commands/command.ts";

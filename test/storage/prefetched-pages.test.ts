@@ -171,8 +171,8 @@ for (const [terms, optionsOf, pagesMax = 150] of [
     try {
       withOnly(needs, pagesMax, (scene) => {
         const done = scene.do(take, 2_500);
-        const [step] = done.op === "transaction" ? done.results : [];
-        assert.is(step?.op === "nextJobs" && step.taken.length, 10);
+        const [exchange] = done.op === "transaction" ? done.results : [];
+        assert.is(exchange?.op === "nextJobs" && exchange.taken.length, 10);
       });
     } finally {
       ({ file, state } = before);
@@ -190,8 +190,8 @@ test("an entry that adds and finishes jobs fetches all rows that its command nee
       keysIfFailed: [],
     };
     const tokens = ["a", "b", "c"].map((id) => firstTokenOf(job, 0, { next: () => id }));
-    const step = { op: "nextJobs", queue: "q", finish: tokens, take: 0, leaseMs: 1 } as const;
-    for (const operation of [step, ...tokens.map((token) => putJobInOrder("q", token, job))]) {
+    const exchange = { op: "nextJobs", queue: "q", finish: tokens, take: 0, leaseMs: 1 } as const;
+    for (const operation of [exchange, ...tokens.map((token) => putJobInOrder("q", token, job))]) {
       const command = transactionOf([], operation);
       const needs = needsOfEntry(scene.commandEntry(command), []);
       assert.ok(

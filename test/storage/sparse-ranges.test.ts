@@ -26,7 +26,7 @@ class Table {
     return found.sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
-  /** Lists in steps, as a node does. */
+  /** Lists in slices, as a node does. */
   list(range: KeyRange, limit: number, goneMax = 10_000): string[] {
     const effort = new ScanEffort(goneMax);
     const get = (key: string) => this.rows.get(key) ?? null;

@@ -17,7 +17,7 @@ import {
   type Scene,
 } from "./store-scene.ts";
 
-const stepBytes = 256 << 10;
+const sliceBytes = 256 << 10;
 
 function fill(scene: Scene, count: number): void {
   scene.store.apply(scene.entry("configuration", encodeConfiguration(members)));
@@ -30,31 +30,31 @@ function empty(scene: Scene, from: number, to: number): void {
   scene.store.sync();
 }
 
-/** Returns in how many steps, and how much was given back. */
-function shrink(scene: Scene): { steps: number; bytes: number } {
-  let [steps, bytes] = [0, 0];
+/** Returns in how many slices, and how much was given back. */
+function shrink(scene: Scene): { slices: number; bytes: number } {
+  let [slices, bytes] = [0, 0];
   for (;;) {
-    const given = scene.store.shrinkSome(stepBytes);
+    const given = scene.store.shrinkSome(sliceBytes);
     if (given === 0) break;
-    assert.ok(given <= stepBytes, "a step is small");
-    steps++;
+    assert.ok(given <= sliceBytes, "a slice is small");
+    slices++;
     bytes += given;
   }
   scene.store.sync();
-  return { steps, bytes };
+  return { slices, bytes };
 }
 
 const size = ({ path }: Scene): number => statSync(path).size;
 
-test("a file gets smaller when most of what was in it is deleted, in small steps, and says the same", () => {
+test("a file gets smaller when most of what was in it is deleted, in small slices, and says the same", () => {
   withScene((scene) => {
     fill(scene, 100);
     const before = size(scene);
     empty(scene, 0, 90);
     assert.is(size(scene), before);
     const { stateHash } = scene;
-    const { steps, bytes } = shrink(scene);
-    assert.ok(steps > 10, `${steps} steps`);
+    const { slices, bytes } = shrink(scene);
+    assert.ok(slices > 10, `${slices} slices`);
     assert.ok(size(scene) <= before - bytes, "it is the file that gets smaller");
     assert.ok(size(scene) < 6 << 20, `${size(scene)} bytes`);
     assert.is(scene.stateHash, stateHash);
@@ -109,16 +109,16 @@ test("it waits for the end of a transaction, and for room", () => {
     fill(scene, 60);
     for (let i = 0; i < 60; i++) scene.delete(`k${i}`);
     assert.is(scene.store.flushSome(10), "more");
-    assert.is(scene.store.shrinkSome(stepBytes), 0);
+    assert.is(scene.store.shrinkSome(sliceBytes), 0);
     scene.store.sync();
     failing.sql = "PRAGMA main.incremental_vacuum";
-    assert.is(scene.store.shrinkSome(stepBytes), 0);
+    assert.is(scene.store.shrinkSome(sliceBytes), 0);
     failing.sql = null;
-    assert.is(scene.store.shrinkSome(stepBytes), stepBytes);
+    assert.is(scene.store.shrinkSome(sliceBytes), sliceBytes);
   });
 });
 
-test("a prefetch finds the pages that the next steps read", () => {
+test("a prefetch finds the pages that the next slices read", () => {
   withScene((scene) => {
     fill(scene, 200);
     for (let i = 199; i >= 0; i -= 2) scene.delete(`k${i}`);

@@ -7,21 +7,21 @@ import {
   machineIn,
   machineNumbers,
 } from "../../../server/state/commands/command-header.ts";
-import { decodeIndexCommand, indexSteps } from "../../../server/state/commands/field-index.ts";
+import { decodeIndexCommand, indexSlices } from "../../../server/state/commands/field-index.ts";
 import { archiveElections } from "../../../server/store/archive.ts";
 import { standbyElections } from "../../../server/store/standby.ts";
 
 const housekeepingBytesMax = 8 << 10;
 
 /**
- * Whether an idle cluster has such entries too: time stamps, the expiry of keys, renewed leases, the steps for indexes, and the
+ * Whether an idle cluster has such entries too: time stamps, the expiry of keys, renewed leases, the slices for indexes, and the
  * reports of archivers and standbys. They are archived, but are no reason for a segment.
  */
 export function isHousekeeping({ kind, data }: LogEntry): boolean {
   if (kind !== "command") return kind === "noop";
   if (machineIn(data) === machineNumbers.indexes) {
     const command = decodeIndexCommand(data, commandHeaderBytes);
-    return typeof command !== "string" && indexSteps.some((step) => step === command.op);
+    return typeof command !== "string" && indexSlices.some((slice) => slice === command.op);
   }
   if (machineIn(data) !== machineNumbers.keys) return false;
   if (isExpire(data, commandHeaderBytes)) return true;

@@ -41,7 +41,7 @@ export interface ReplayPlace {
 
 /** A store flushes far earlier, unless its disk is full. */
 const unflushedBytesMax = 32 << 20;
-const stepBytes = 1 << 20;
+const sliceBytes = 1 << 20;
 
 /** Whether an entry belongs to the target, if all earlier entries do. */
 export const isBeforeTarget = (
@@ -237,8 +237,12 @@ export class ShardReplay {
     const view = this.machine.prepareSnapshot();
     if (typeof view === "string") throw this.#noRoom();
     const writer = new BackupWriter({ driver, path, view, head: this.#head });
-    for (let step = writer.step(stepBytes); step !== "done"; step = writer.step(stepBytes)) {
-      if (step !== "more") throw this.#noRoom();
+    for (
+      let state = writer.runSlice(sliceBytes);
+      state !== "done";
+      state = writer.runSlice(sliceBytes)
+    ) {
+      if (state !== "more") throw this.#noRoom();
       await Promise.all([progress(`saving the state at revision ${this.revision}`), nextTurn()]);
     }
     this.remove();

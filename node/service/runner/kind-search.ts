@@ -1,6 +1,6 @@
 /**
  * Finds the kinds that have pending calls on a replica. No list of kinds is stored, so a deploy that removes a kind leaves only
- * its keys. The search skips from one first part of the keys to the next, and reads one page in each step: 100 keys a second.
+ * its keys. The search skips from one first part of the keys to the next, and reads one page in each slice: 100 keys a second.
  * A kind in the `sendsTo` of a served kind is not reported.
  */
 
@@ -13,13 +13,13 @@ const pageKeysMax = 100;
 const restMs = 60_000;
 
 export class KindSearch {
-  /** The next step begins with this key. */
+  /** The next slice begins with this key. */
   #position = "";
   /** A monotonic time. */
   #restsUntilMs = -Infinity;
 
   /** The kinds in the next page that have pending calls. Throws if the data is damaged. */
-  step(replica: Pick<ReplicaView, "keys">, nowMs: number): string[] {
+  runSlice(replica: Pick<ReplicaView, "keys">, nowMs: number): string[] {
     if (nowMs < this.#restsUntilMs) return [];
     const keys = replica.keys({ prefix: "", start: this.#position, limit: pageKeysMax });
     const last = keys[pageKeysMax - 1];

@@ -63,7 +63,7 @@ export class ShardRunner {
   #searchKinds(replica: ReplicaView): void {
     const { clock, log } = this.#options;
     try {
-      for (const name of this.#search.step(replica, clock.monotonicMs())) {
+      for (const name of this.#search.runSlice(replica, clock.monotonicMs())) {
         if (this.#kindRunners.has(indexPrefix(name, "due.call"))) continue;
         if (this.#foundCount++ < foundKindsMax) this.#addUnserved(name);
       }

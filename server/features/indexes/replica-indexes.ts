@@ -2,7 +2,7 @@
  * The indexes of one replica. A query is a listing or a count of entries (`server/state/indexes/index-view.ts`):
  *
  *   1. Read the definitions, as recently as the caller asks. The index must be ready.
- *   2. Read the entries from this node. That may take several steps, and a drop may clear entries between them.
+ *   2. Read the entries from this node. That may take several slices, and a drop may clear entries between them.
  *   3. Read the definitions again. If the id still exists, the result is whole, because no id is used twice.
  */
 

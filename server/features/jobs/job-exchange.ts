@@ -66,7 +66,7 @@ export class JobExchange {
     let settled = "";
     for (let number = 0; ; number++) {
       const key = number === 0 ? once : scopedTo(`round ${number}`, once);
-      const answer = await this.#step(asked, key);
+      const answer = await this.#propose(asked, key);
       const done = await this.#outcomeOf(asked, answer);
       const usedUp = isSingle ? obstaclesIn(answer) : "";
       if (!done.ok || usedUp === "" || usedUp === settled) return done;
@@ -74,30 +74,30 @@ export class JobExchange {
     }
   }
 
-  #step(
+  #propose(
     { queue, finish, count, leaseMs, gone }: AskedJobs,
     once: JobWrite,
   ): Promise<TransactionAnswer> {
     const take = gone.aborted ? 0 : count;
     const { store, node } = this.#port;
-    // The step may wait here for a leader, so it must not carry a time that only this node has.
+    // The exchange may wait here for a leader, so it must not carry a time that only this node has.
     const wallMs = node.replica.awaitsClocks === true ? 0 : clocksOf(node).wallMs;
-    const step = transactionOf([], { op: "nextJobs", queue, finish, take, leaseMs, wallMs });
-    return store.transact(step, once);
+    const exchange = transactionOf([], { op: "nextJobs", queue, finish, take, leaseMs, wallMs });
+    return store.transact(exchange, once);
   }
 
   async #outcomeOf({ queue, finish }: AskedJobs, answer: TransactionAnswer): Promise<Exchanged> {
     if (!answer.ok) return answer;
-    const [step] = answer.results;
+    const [exchange] = answer.results;
     // A stored result of an earlier release does not name its jobs. They return when their leases end.
-    if (step?.op !== "nextJobs")
+    if (exchange?.op !== "nextJobs")
       return { ok: true, finished: finish.map(() => answer.succeeded), jobs: [] };
-    const { taken: tokens, usedUp } = step;
-    const jobs = await this.#jobsWith(queue, tokens, step.suspects);
+    const { taken: tokens, usedUp } = exchange;
+    const jobs = await this.#jobsWith(queue, tokens, exchange.suspects);
     if ("ok" in jobs) return { ...jobs, outcome: "unknown" };
     const failed = jobs.length < tokens.length ? await this.#failedAmong(queue, tokens) : [];
     if ("ok" in failed) return { ...failed, outcome: "unknown" };
-    const finished = finish.map((_, at) => step.finished[at] === true);
+    const finished = finish.map((_, at) => exchange.finished[at] === true);
     const failure = usedUp.length > 0 ? await this.#settleAll(queue, usedUp) : null;
     // The client must learn what was done. A later request meets the jobs without a try again.
     const hasMoved = jobs.length + failed.length > 0 || finished.includes(true);
@@ -156,10 +156,10 @@ export class JobExchange {
   }
 }
 
-/** The tokens that a step has met instead of a job to take, as text. They are stored, so a repeated request makes the same tries. */
+/** The tokens that an exchange has met instead of a job to take, as text. They are stored, so a repeated request makes the same tries. */
 function obstaclesIn(answer: TransactionAnswer): string {
-  const step = answer.ok ? answer.results[0] : undefined;
-  return step?.op === "nextJobs" && step.taken.length === 0 ? step.usedUp.join() : "";
+  const exchange = answer.ok ? answer.results[0] : undefined;
+  return exchange?.op === "nextJobs" && exchange.taken.length === 0 ? exchange.usedUp.join() : "";
 }
 
 const takenJobOf = (

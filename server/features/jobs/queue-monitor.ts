@@ -1,6 +1,6 @@
 /**
  * The numbers of all queues on a node, for `/metrics`. A count scans the index of keys, so a scrape only reads the result of
- * the last *survey*. A survey reads each queue of each replica with local reads, in steps and with prefetches.
+ * the last *survey*. A survey reads each queue of each replica with local reads, in slices and with prefetches.
  *
  *   1. A scrape starts the surveys. It waits briefly for the first survey, so one request shows small queues.
  *   2. The pause after a survey is so long that the surveys take a fiftieth of the time, also if they wait for the disk.

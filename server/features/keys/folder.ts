@@ -19,7 +19,7 @@ import { allField, unclearDeletion } from "../../api/operations/whole-deletion.t
 import { mergedDeletion } from "../../api/shards/each-shard.ts";
 import { defaultLimits } from "../../limits.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
-import { deleteInSteps } from "../../store/delete-steps.ts";
+import { deleteInSlices } from "../../store/delete-slices.ts";
 import type { Failure } from "../../store/failure.ts";
 import { documented, namedObject, natural, withTraits } from "../../store/field.ts";
 import { jsonLengthOf } from "../../store/format/json-pieces.ts";
@@ -143,6 +143,6 @@ export const deleteBelow = operation({
 });
 
 async function deleteAll(store: Store, prefix: string): Promise<DeleteRangeAnswer> {
-  const { answer, before } = await deleteInSteps(store, { prefix });
+  const { answer, before } = await deleteInSlices(store, { prefix });
   return answer.ok || before === 0 ? answer : { ...answer, outcome: "unknown" };
 }

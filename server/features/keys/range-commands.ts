@@ -10,7 +10,7 @@ import { revisionField } from "../../api/operations/read-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import { rangeRowsMax } from "../../state/commands/transaction.ts";
-import { deleteInSteps, smallStepRows } from "../../store/delete-steps.ts";
+import { deleteInSlices, smallSliceRows } from "../../store/delete-slices.ts";
 import { shardByShard, revisionsOfParts } from "../../store/shard-by-shard.ts";
 import { notApplied, partlyApplied, type Failure, type Result } from "../../store/failure.ts";
 import { withTraits } from "../../store/field.ts";
@@ -194,7 +194,7 @@ function undoAdvice(parts: readonly [Deletion, ...Deletion[]]): string | undefin
 }
 
 /** After a transaction that takes longer, the remaining transactions are small. */
-const slowStepMs = 1_000;
+const slowSliceMs = 1_000;
 
 /**
  * Deletes the keys in one transaction or, if there are too many for it, in several. A `limit` is that of one transaction, and an idempotency key belongs to one request.
@@ -205,15 +205,15 @@ async function deleteAll(
   options: DeleteRowsOptions,
 ): Promise<Result<Deletion>> {
   let revisionBefore: number | undefined;
-  let stepRows: number = rangeRowsMax;
+  let sliceRows: number = rangeRowsMax;
   const resultOf = (last: DeleteRangeAnswer): Result<Deletion> =>
     last.ok ? { ...last, revisionBefore: revisionBefore ?? last.revision } : last;
   const deleting: Pick<Store, "deleteRange"> = {
     async deleteRange(keys, { limit, idempotencyKey, signal } = {}) {
       const values = { ...keys, ...definedIn({ limit }) };
-      const slow = store.signalAfter(slowStepMs);
+      const slow = store.signalAfter(slowSliceMs);
       const sent = await sendOperation(store, deleteRange, values, { idempotencyKey, signal });
-      if (slow.aborted) stepRows = smallStepRows;
+      if (slow.aborted) sliceRows = smallSliceRows;
       if (sent.ok && sent.answer.deleted > 0) revisionBefore ??= sent.answer.revision - 1;
       return sent.ok ? ({ ok: true, ...sent.answer } as DeleteRangeAnswer) : sent;
     },
@@ -221,9 +221,9 @@ async function deleteAll(
   const whole = await deleting.deleteRange(selection, options);
   const isOne = options.limit !== undefined || options.idempotencyKey !== undefined;
   if (whole.ok || whole.code !== "too_large" || isOne) return resultOf(whole);
-  const { answer, before } = await deleteInSteps(deleting, selection, {
+  const { answer, before } = await deleteInSlices(deleting, selection, {
     ...options,
-    stepRows: () => stepRows,
+    sliceRows: () => sliceRows,
   });
   if (answer.ok || before === 0) return resultOf(answer);
   return partlyApplied(answer, `${before} keys were deleted before`);

@@ -25,7 +25,7 @@ import {
 import type { Prefetcher } from "../../state/keys/prefetch.ts";
 import type { LeaseContent } from "../../state/rows/leased-keys.ts";
 
-const stepMs = 10;
+const sliceMs = 10;
 /** Maximum places that the list names for one lease. */
 const placesMax = 10;
 
@@ -115,23 +115,23 @@ export class StoreSessionLists implements SessionLists {
     return { ok: true, leases, more: more ? String(all.at(-1)?.id) : null, revision } as const;
   }
 
-  /** Caches the index of these leases in steps. Returns null if one step was enough, so that no other work has run. */
+  /** Caches the index of these leases in slices. Returns null if one slice was enough, so that no other work has run. */
   #rehearse(rows: readonly Row[]): Promise<void> | null {
     const time = this.#store.responses?.scanTime;
     if (time === undefined) return null;
     const left = rows.map(({ key }) => leaseOfKey(key) ?? 0);
-    const step = (): void =>
-      time.measure(stepMs, (isOver) => {
+    const runSlice = (): void =>
+      time.measure(sliceMs, (isOver) => {
         while (left.length > 0 && !isOver()) this.#contentOf(left.pop() as number);
       });
     const finish = async (): Promise<void> => {
-      while (left.length > 0) await time.run(step);
+      while (left.length > 0) await time.run(runSlice);
     };
     const fetching = this.#store.prefetch?.(
       left.map((lease) => ({ kind: "lease", lease, use: "count" })),
     );
     if (fetching) return new Promise<void>(fetching).then(finish);
-    step();
+    runSlice();
     return left.length === 0 ? null : finish();
   }
 

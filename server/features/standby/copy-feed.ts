@@ -2,7 +2,7 @@
  * The source's side of a starting copy. If the log does not reach back to the last entry of a standby, the standby
  * gets the whole state as a snapshot, in the messages in which a leader sends it to a follower.
  *
- * `Copies` makes the file, in small steps between other work. All standbys that need a copy at the same time share
+ * `Copies` makes the file, in small slices between other work. All standbys that need a copy at the same time share
  * it. It is deleted when none has used it for `keptMs`.
  */
 
@@ -20,7 +20,7 @@ export interface CopiesOptions {
   readonly firstLogIndex: () => Index;
 }
 
-/** The pause between two slices of the work, and the time that a step should take at most. */
+/** The pause between two stints of the work, and the time that a slice should take at most. */
 const sliceMs = 4;
 /** Time after which the node tries again to begin a copy, because another snapshot is being made. */
 const busyPollMs = 100;
@@ -76,7 +76,7 @@ export class Copies {
     const { clock } = this.#options;
     const endMs = clock.monotonicMs() + busyWaitMs;
     const closings = this.#closings;
-    const step = (): void => {
+    const runStint = (): void => {
       if (closings !== this.#closings) return done(end("the source has closed its files"));
       const store = this.#options.store();
       if (store === null) return done(end("the source has no data yet"));
@@ -87,14 +87,14 @@ export class Copies {
         if (newest === null || this.#users <= 1) store.make();
         if (store.makingIndex === null) {
           if (clock.monotonicMs() >= endMs) return done(end(busy));
-          return void clock.after(busyPollMs, step);
+          return void clock.after(busyPollMs, runStint);
         }
       }
       if (this.#slices.run((bytesMax) => store.work(bytesMax)) === "full")
         return done(end("the disk of the source has no space for the copy"));
-      clock.after(sliceMs, step);
+      clock.after(sliceMs, runStint);
     };
-    step();
+    runStint();
   }
 
   read(id: number, offset: number, bytesMax: number): Uint8Array | null {

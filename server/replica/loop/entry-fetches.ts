@@ -2,7 +2,7 @@
  * Fetches the rows of log entries before they are applied (`server/state/keys/prefetch.ts`).
  *
  * While the state is cold, the keys of an entry are fetched as soon as the entry is in the log. So the reads of many entries
- * overlap with each other and with the sync. The rows of a range, of a lease, of expiry and of a step for an index depend on
+ * overlap with each other and with the sync. The rows of a range, of a lease, of expiry and of a slice for an index depend on
  * earlier entries, so they are fetched when their entry is the next one.
  */
 

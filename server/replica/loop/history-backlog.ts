@@ -1,6 +1,6 @@
 /**
- * Lets the history copy the old rows of a large deletion, a step in each turn. The rows are fetched first. The next flush waits
- * for this work, so it has no pauses, and a step is as long as the other work since the step before.
+ * Lets the history copy the old rows of a large deletion, a slice in each turn. The rows are fetched first. The next flush waits
+ * for this work, so it has no pauses, and a slice is as long as the other work since the slice before.
  */
 
 import type { HistoryStore } from "../../state/history/port.ts";
@@ -14,7 +14,7 @@ export interface HistoryBacklogOptions {
   readonly schedule: () => void;
 }
 
-const [stepMsMin, stepMsMax] = [1, 10];
+const [sliceMsMin, sliceMsMax] = [1, 10];
 const fetchRows = 64;
 
 export class HistoryBacklog {
@@ -22,7 +22,7 @@ export class HistoryBacklog {
   /** Rows that can be copied before the next prefetch. */
   #fetchedRows = 0;
   #isFetching = false;
-  /** The end of the last step or prefetch. */
+  /** The end of the last slice or prefetch. */
   #readyMs = -Infinity;
 
   constructor(options: HistoryBacklogOptions) {
@@ -37,10 +37,10 @@ export class HistoryBacklog {
     return this.isBehind && !this.#isFetching;
   }
 
-  step(): void {
+  runSlice(): void {
     const { history, nowMs } = this.#options;
     const startMs = nowMs();
-    const endMs = startMs + Math.min(stepMsMax, Math.max(stepMsMin, startMs - this.#readyMs));
+    const endMs = startMs + Math.min(sliceMsMax, Math.max(sliceMsMin, startMs - this.#readyMs));
     let rows = 0;
     history.catchUp(() => (rows++ === 0 || nowMs() < endMs) && this.#takeRow());
     this.#readyMs = nowMs();

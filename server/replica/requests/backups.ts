@@ -38,7 +38,7 @@ export interface BackupsOptions {
 
 /** Size of the pieces in which the file is sent. */
 const pieceBytes = 128 << 10;
-/** The pause between two slices of the work, and the time that a step should take at most. */
+/** The pause between two stints of the work, and the time that a slice should take at most. */
 const sliceMs = 5;
 /** Maximum time that a backup waits for another backup, or for a snapshot that is being made for another node. */
 const busyWaitMs = 10_000;
@@ -313,7 +313,7 @@ export class Backups {
     };
   }
 
-  #step(backup: RunningBackup, bytesMax: number): ReturnType<BackupMaking["work"]> {
+  #runSlice(backup: RunningBackup, bytesMax: number): ReturnType<BackupMaking["work"]> {
     const { room } = this.#options;
     const { loan, making, source } = backup;
     const result = making.work(bytesMax);
@@ -335,7 +335,7 @@ export class Backups {
     const slices = new CopySlices(clock, sliceMs);
     for (;;) {
       if (!this.#running.has(backup) || backup.failure !== null) return "lost";
-      const result = slices.run((bytesMax) => this.#step(backup, bytesMax));
+      const result = slices.run((bytesMax) => this.#runSlice(backup, bytesMax));
       if (result !== "more") return result;
       await delay(clock, sliceMs);
     }

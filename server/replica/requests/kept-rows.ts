@@ -1,6 +1,6 @@
 /**
- * The rows that the steps of a listing have read. Its next attempt takes them from here, and reads only the keys that have
- * changed meanwhile. So even the largest page needs no long step, and still shows one revision.
+ * The rows that the slices of a listing have read. Its next attempt takes them from here, and reads only the keys that have
+ * changed meanwhile. So even the largest page needs no long slice, and still shows one revision.
  *
  * Invariant: up to the last kept row, each row of the listing is kept or is in `#changed`. Of a group, one row is enough.
  * If that row is deleted, the next attempt first looks for another row of its group.
@@ -37,7 +37,7 @@ export class KeptRows implements KeyFollower {
   #changedBytes = 0;
   /** A listing with groups scans without values, and then gets some rows whole. */
   readonly #whole = new Map<string, Row>();
-  /** The steps have left out rows after the last kept one, so no more are added. */
+  /** The slices have left out rows after the last kept one, so no more are added. */
   hasGap = false;
   /** The attempt has not passed the last kept row yet. */
   isServing = false;

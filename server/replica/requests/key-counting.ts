@@ -8,9 +8,9 @@ import type { CountQuery, CountResult } from "../../state/commands/command.ts";
 import type { Fetching, Need } from "../../state/keys/prefetch.ts";
 import { countedAtOnceMax, type KeyCount } from "../watch/key-count.ts";
 
-const stepMs = 1;
-/** A request waits for the first step. */
-const firstStepMs = 25;
+const sliceMs = 1;
+/** A request waits for the first slice. */
+const firstSliceMs = 25;
 /** The keys between two looks at the clock. A database without twins reads their rows. */
 const keysPerQuery = 50;
 const prefetchedKeys = 5_000;
@@ -31,21 +31,21 @@ export class KeyCounting {
     this.#options = options;
   }
 
-  /** Null until all keys are counted. The first step runs at once, so a small store is counted on return. */
+  /** Null until all keys are counted. The first slice runs at once, so a small store is counted on return. */
   get total(): number | null {
     const { keys } = this.#options;
-    if (!this.#isRunning && keys.total === null) this.#step(firstStepMs, countedAtOnceMax);
+    if (!this.#isRunning && keys.total === null) this.#runSlice(firstSliceMs, countedAtOnceMax);
     return keys.total;
   }
 
   /** Counts for `ms`, and at most `keysMax` keys. Further keys need a prefetch. */
-  #step(ms: number, keysMax: number): void {
+  #runSlice(ms: number, keysMax: number): void {
     const { time, keys, prefetch } = this.#options;
     const left = time.measure(ms, (isOver) => this.#count(keysMax, isOver));
     const { rest: range } = keys;
     this.#isRunning = left !== null && range !== null;
     if (left === null || range === null) return;
-    const next = (): void => time.schedule(() => this.#step(stepMs, left || prefetchedKeys));
+    const next = (): void => time.schedule(() => this.#runSlice(sliceMs, left || prefetchedKeys));
     const limit = prefetchedKeys + keysPerQuery;
     const fetching = left > 0 ? null : prefetch({ kind: "range", range, limit, use: "count" });
     if (fetching === null) next();

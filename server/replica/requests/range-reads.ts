@@ -1,11 +1,11 @@
 /**
- * Listings, counts and reads of the history. They may touch millions of rows, so they run in steps, and the node does its other work between
- * the steps. At most `runningMax` run at the same time, because each may hold some megabytes. The others
+ * Listings, counts and reads of the history. They may touch millions of rows, so they run in slices, and the node does its other work between
+ * the slices. At most `runningMax` run at the same time, because each may hold some megabytes. The others
  * wait for a slot. A read waits for the leader, or for a revision, before it takes its slot, so that it delays no other.
  *
- * Rows and bytes limit these steps, so that pages are equal on every disk. `stepped-reads.ts` interrupts a step that waits for the disk.
+ * Rows and bytes limit these slices, so that pages are equal on every disk. `sliced-reads.ts` interrupts a slice that waits for the disk.
  *
- * A caller that can continue with a cursor gets a page, or a part of a count, after at most `partStepsMax` steps. For other
+ * A caller that can continue with a cursor gets a page, or a part of a count, after at most `partSlicesMax` slices. For other
  * callers the read goes on until it has its result, or until the client has gone.
  */
 
@@ -34,7 +34,7 @@ import type { ReadMeter, RoomWait } from "../../store/response-budget.ts";
 import type { CountAnswer, GetAnswer, KeyHistoryAnswer, ListAnswer } from "../../store/store.ts";
 import { historyBehind, lookUpAt, type PastReplica } from "./past-reads.ts";
 import { lookUpMetered, lookUpVersionsMetered } from "./metered-reads.ts";
-import type { ReadStep } from "./read-step.ts";
+import type { ReadSlice } from "./read-slice.ts";
 import type { ReadTimer } from "../../state/rows/rows.ts";
 import { Semaphore } from "./semaphore.ts";
 import { tooManyReads } from "./failures.ts";
@@ -64,12 +64,12 @@ export interface RangeReadsOptions {
 
 /** Calls `read` with the current state of this node and its history. */
 export type WithPast = <T>(read: (past: PastReplica) => Result<T>) => Result<T>;
-export type PastRead<T> = (withPast: WithPast, meter: ReadMeter, step: ReadStep) => Result<T>;
+export type PastRead<T> = (withPast: WithPast, meter: ReadMeter, slice: ReadSlice) => Result<T>;
 
 const runningMax = 2;
-/** A step takes 10 to 40 ms. A page of 10,000 rows that have all changed since its revision needs 22 steps. */
-const partStepsMax = 24;
-const indexStepsMax = 3;
+/** A slice takes 10 to 40 ms. A page of 10,000 rows that have all changed since its revision needs 22 slices. */
+const partSlicesMax = 24;
+const indexSlicesMax = 3;
 /** If a read has waited this long for its slot, large reads give way to the others. */
 const congestedMs = 250;
 const behindPauseMs = 10;
@@ -116,7 +116,7 @@ export class RangeReads {
     );
   }
 
-  /** Each step is a local read, so the level of the caller decides. */
+  /** Each slice is a local read, so the level of the caller decides. */
   #hiding({ level, showsPastDates }: ReadOptions): Pick<ListQuery, "wallMs"> {
     const isHidden = level === "local" && showsPastDates !== true;
     const wallMs = isHidden ? this.#options.overdueWallMs?.() : undefined;
@@ -132,7 +132,7 @@ export class RangeReads {
   /** Reads a key at `options.revision`. That may search all files of the history. */
   getPast(key: string, options: ReadOptions): Promise<GetAnswer> {
     return this.#inSlot(options, async (local): Promise<GetAnswer> => {
-      const found = await this.#step({ type: "get", key }, local);
+      const found = await this.#runSlice({ type: "get", key }, local);
       if (!found.ok) return found;
       assert(found.answer.type === "get", "the result is that of a get");
       return { ok: true, ...found.meta, row: found.answer.row, revision: found.revision };
@@ -146,9 +146,9 @@ export class RangeReads {
     const run = async ({ revision, ...local }: ReadOptions): Promise<KeyHistoryAnswer> => {
       const ready = await read(nothing, local);
       if (!ready.ok) return ready;
-      const found = await this.#readPast((withPast, meter, step) =>
+      const found = await this.#readPast((withPast, meter, slice) =>
         withPast((past) =>
-          lookUpVersionsMetered(meter, { ...past, timer: step.start() }, { ...query, revision }),
+          lookUpVersionsMetered(meter, { ...past, timer: slice.start() }, { ...query, revision }),
         ),
       );
       return found.ok ? { ...found, ...ready.meta } : found;
@@ -156,8 +156,8 @@ export class RangeReads {
     return this.#invalidLimit(limit) ?? this.#inSlot(options, run);
   }
 
-  /** Answers one query, from the newest rows or at `revision`. The caller holds `heldBytes` of earlier steps. */
-  async #step(
+  /** Answers one query, from the newest rows or at `revision`. The caller holds `heldBytes` of earlier slices. */
+  async #runSlice(
     query: Query,
     { revision, ...options }: ReadOptions,
     heldBytes = 0,
@@ -166,11 +166,11 @@ export class RangeReads {
     if (revision === undefined) return read(query, options, this.#wait(heldBytes));
     const ready = await read(nothing, options);
     if (!ready.ok) return ready;
-    const readAt: PastRead<{ readonly answer: QueryResult }> = (withPast, meter, step) => {
+    const readAt: PastRead<{ readonly answer: QueryResult }> = (withPast, meter, slice) => {
       // A get needs a timer too, because it searches the files of the history.
-      const lookUp = (limited: Query, timer: ReadTimer = step.start()) =>
+      const lookUp = (limited: Query, timer: ReadTimer = slice.start()) =>
         withPast((past) => lookUpAt({ ...past, timer }, limited, revision));
-      return lookUpMetered(meter, query, (limited) => step.look(limited, lookUp));
+      return lookUpMetered(meter, query, (limited) => slice.look(limited, lookUp));
     };
     const found = await this.#readPast(readAt, heldBytes, query);
     return found.ok ? { ...found, meta: ready.meta, revision: index(revision) } : found;
@@ -218,7 +218,7 @@ export class RangeReads {
     this.#isCongested = clock.monotonicMs() - arrivedMs >= congestedMs;
     try {
       // A node that has replaced damaged files meanwhile may have an older state.
-      const answer = await run({ ...stepOf(options), minRevision: ready.revision });
+      const answer = await run({ ...sliceOptionsOf(options), minRevision: ready.revision });
       if (!answer.ok || ready.meta.level === "local") return answer;
       const { ageMs: _, ...found } = answer;
       return { ...found, ...ready.meta } as T;
@@ -228,7 +228,7 @@ export class RangeReads {
     }
   }
 
-  /** Pages of an index always end early, because one step over all its dead entries would block the node. */
+  /** Pages of an index always end early, because one slice over all its dead entries would block the node. */
   async #firstPageWithRows(options: ListRowsOptions): Promise<ListAnswer> {
     for (let { after = null } = options; ;) {
       const page = await this.list({ ...options, after, earlyEnd: "anywhere" });
@@ -239,18 +239,18 @@ export class RangeReads {
   }
 
   /**
-   * A listing shows the state at one revision. It usually takes one step. If the state machine passes over very many
-   * deleted rows, it takes several steps. If an entry was applied between two steps, the listing is repeated in one.
+   * A listing shows the state at one revision. It usually takes one slice. If the state machine passes over very many
+   * deleted rows, it takes several slices. If an entry was applied between two slices, the listing is repeated in one.
    *
    * A listing at a revision may have to pass over millions of newer keys. It gives way to other reads until it has found
-   * a row, and then ends with the first step that finds none.
+   * a row, and then ends with the first slice that finds none.
    */
   async #list(
     query: ListQuery,
     options: ReadOptions & Pick<ListRowsOptions, "earlyEnd">,
     goneMax = this.#options.limits.listGoneMax,
   ): Promise<ListAnswer> {
-    const first = await this.#step({ ...query, goneMax }, options);
+    const first = await this.#runSlice({ ...query, goneMax }, options);
     if (!first.ok) return first;
     assert(first.answer.type === "list", "the result is that of a list");
     const { rows, prefixes } = first.answer;
@@ -258,9 +258,9 @@ export class RangeReads {
     let bytesLeft = query.bytesMax - bytesOf(rows);
     const isPast = options.revision !== undefined;
     const mayEndInGroup = options.earlyEnd === "anywhere";
-    // After a write, all steps are repeated as one. Each dead entry of an index needs a search then.
-    const stepsMax = readsIndex(query) ? indexStepsMax : partStepsMax;
-    const pageGoneMax = stepsMax * this.#options.limits.listGoneMax;
+    // After a write, all slices are repeated as one. Each dead entry of an index needs a search then.
+    const slicesMax = readsIndex(query) ? indexSlicesMax : partSlicesMax;
+    const pageGoneMax = slicesMax * this.#options.limits.listGoneMax;
     for (let gone = goneMax; rest !== null && bytesLeft > 0; gone += goneMax) {
       const limit = query.limit - rows.length - prefixes.length;
       if (limit === 0) break;
@@ -272,7 +272,7 @@ export class RangeReads {
       if (isAbandoned(options, isLong)) return abortedRead;
       await (isPast && last === null ? this.#giveWay() : delay(this.#options.clock, 0));
       const asked = { ...query, range: rest, after: null, limit, bytesMax: bytesLeft, goneMax };
-      const next = await this.#step(asked, stepOf(options), query.bytesMax - bytesLeft);
+      const next = await this.#runSlice(asked, sliceOptionsOf(options), query.bytesMax - bytesLeft);
       if (!next.ok) return next;
       assert(next.answer.type === "list", "the result is that of a list");
       if (next.revision !== first.revision) {
@@ -293,7 +293,7 @@ export class RangeReads {
     return this.#inSlot(options, (local) => this.#count(options, local));
   }
 
-  /** The first step reads as `local` says. Without a revision, rows that change between two steps may be missed. */
+  /** The first slice reads as `local` says. Without a revision, rows that change between two slices may be missed. */
   async #count(options: CountOptions, local: ReadOptions): Promise<CountAnswer> {
     const { countRowsMax: limit, listGoneMax: goneMax } = this.#options.limits;
     let range: KeyRange | null = rangeOf(options);
@@ -302,16 +302,19 @@ export class RangeReads {
     let first: (ReadMeta & { readonly revision: Index }) | null = null;
     let count = 0;
     const hiding = this.#hiding(options);
-    for (let steps = 1; range !== null; steps++) {
-      const level: ReadOptions = first === null ? local : stepOf(options);
-      const answer = await this.#step({ type: "count", range, limit, goneMax, ...hiding }, level);
+    for (let slices = 1; range !== null; slices++) {
+      const level: ReadOptions = first === null ? local : sliceOptionsOf(options);
+      const answer = await this.#runSlice(
+        { type: "count", range, limit, goneMax, ...hiding },
+        level,
+      );
       if (!answer.ok) return answer;
       assert(answer.answer.type === "count", "the result is that of a count");
       first ??= { ...answer.meta, revision: answer.revision };
       count += answer.answer.count;
       range = answer.answer.rest;
       if (range === null) break;
-      const isLong = steps >= partStepsMax;
+      const isLong = slices >= partSlicesMax;
       if (isLong && options.isPartial === true)
         return { ok: true, ...first, count, next: range.start };
       if (isAbandoned(options, isLong)) return abortedRead;
@@ -326,8 +329,8 @@ export class RangeReads {
 const isAbandoned = ({ signal, revision }: ReadOptions, isLong: boolean): boolean =>
   signal?.aborted === true && (isLong || revision !== undefined);
 
-/** The options for each step of a read. */
-const stepOf = ({ revision }: ReadOptions): ReadOptions =>
+/** The options for each slice of a read. */
+const sliceOptionsOf = ({ revision }: ReadOptions): ReadOptions =>
   revision === undefined ? { level: "local" } : { level: "local", revision };
 
 /** Bytes of keys and values, as the state machine counts them for `bytesMax`. */

@@ -216,10 +216,10 @@ export class SnapshotReceiver {
     const { clock, limits, store } = this.#options;
     // Well before the sender would take the silence for a loss, and send its whole window again.
     if (nowMs - incoming.toldMs >= limits.snapshotRetryMs / 4) this.#sayBusy(incoming, nowMs);
-    let steps = limits.snapshotTickSteps;
+    let slices = limits.snapshotTickSteps;
     const result = this.#slices.run((bytesMax) => {
       const built = store.build(bytesMax);
-      return built === "more" && (--steps <= 0 || !store.hasWork) ? "paced" : built;
+      return built === "more" && (--slices <= 0 || !store.hasWork) ? "paced" : built;
     });
     this.#options.permit.keep(clock.monotonicMs());
     if (result === "built") return incoming;

@@ -17,7 +17,7 @@ import type { Limits } from "../../limits.ts";
 import type { PeerMessage, SnapshotProgress } from "../../protocol/peer-message.ts";
 import type { Clock, ReplicaPorts, SnapshotInfo, SnapshotStore } from "../../ports.ts";
 import { assert } from "../../base/assert.ts";
-import { CopySlices, stepBytesMax } from "../../base/copy-slices.ts";
+import { CopySlices, sliceBytesMax } from "../../base/copy-slices.ts";
 import type { CatchUp } from "../../raft/catch-up.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
 import type { Snapshot } from "../../raft/message.ts";
@@ -330,14 +330,14 @@ export class SnapshotSender {
       }
     }
     const left = {
-      steps: limits.snapshotTickSteps,
-      bytes: makingFactor * Math.max(stepBytesMax, this.#budget),
+      slices: limits.snapshotTickSteps,
+      bytes: makingFactor * Math.max(sliceBytesMax, this.#budget),
     };
     const result = this.#slices.run((bytesMax) => {
       const worked = store.work(bytesMax);
-      left.steps--;
+      left.slices--;
       left.bytes -= bytesMax;
-      return worked === "more" && (left.steps <= 0 || left.bytes <= 0) ? "paced" : worked;
+      return worked === "more" && (left.slices <= 0 || left.bytes <= 0) ? "paced" : worked;
     });
     permit.keep(nowMs);
     if (result === "more" || result === "paced") return;
@@ -397,7 +397,7 @@ export class SnapshotSender {
     else this.#options.send(to, transfer.offer);
   }
 
-  /** Sends chunks to the receivers in turn, until their windows are full, or the budget of this tick or the slice is spent. */
+  /** Sends chunks to the receivers in turn, until their windows are full, or the budget of this tick or of the stint is spent. */
   #fill(): void {
     const ready = [...this.#transfers].filter(([, transfer]) => this.#maySend(transfer));
     if (ready.length === 0) return;

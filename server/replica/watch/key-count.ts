@@ -1,6 +1,6 @@
 /**
  * The number of keys, for `/metrics`. The state does not store it, and a scan of all keys takes too long for one
- * request. So the keys are scanned once, in steps, and the changes since then are added. The number is saved with
+ * request. So the keys are scanned once, in slices, and the changes since then are added. The number is saved with
  * each flush, for the next start.
  *
  * Invariant: `#count` is the number of current keys before `#rest`.

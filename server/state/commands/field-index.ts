@@ -2,7 +2,7 @@
  * The definition of an index of values, and the commands for such indexes (`server/state/indexes/indexed-values.ts`).
  *
  * A command is JSON: `{"v": 1, "op": "create", "prefix": "user/", "fields": ["team"], "flat": false}`, the same with
- * `"drop"`, or a step such as `{"v": 1, "op": "build"}`. An idempotency key wraps it as in `command-codec.ts`.
+ * `"drop"`, or a slice such as `{"v": 1, "op": "build"}`. An idempotency key wraps it as in `command-codec.ts`.
  */
 
 import { Buffer } from "node:buffer";
@@ -28,13 +28,13 @@ export const fieldIndexesMax = 64;
 /** Maximum indexes whose prefix one key can have. */
 export const overlappingIndexesMax = 8;
 
-/** The leader proposes them (`server/state/indexes/steps.ts`). */
-export const indexSteps = ["sweep", "clear", "build"] as const;
-export type IndexStep = (typeof indexSteps)[number];
+/** The leader proposes them (`server/state/indexes/slices.ts`). */
+export const indexSlices = ["sweep", "clear", "build"] as const;
+export type IndexSlice = (typeof indexSlices)[number];
 
 export type FieldIndexCommand =
   | (FieldIndexDefinition & { readonly op: "create" | "drop" })
-  | { readonly op: IndexStep };
+  | { readonly op: IndexSlice };
 
 const version = 1;
 
@@ -63,8 +63,8 @@ export function decodeIndexCommand(
     const text = new TextDecoder("utf-8", { fatal: true }).decode(data.subarray(jsonStart));
     const { v, op, prefix, fields, flat } = JSON.parse(text) as Record<string, unknown>;
     if (v !== version) return typeof v === "number" && v > version ? "newer" : "invalid";
-    const step = indexSteps.find((each) => each === op);
-    if (step !== undefined) return { op: step };
+    const slice = indexSlices.find((each) => each === op);
+    if (slice !== undefined) return { op: slice };
     if (op !== "create" && op !== "drop") return "invalid";
     if (!isIndexPrefix(prefix) || typeof flat !== "boolean" || !Array.isArray(fields))
       return "invalid";

@@ -23,7 +23,7 @@ import {
   type FailedResult,
   type TransactionOperationResult,
   leaseKeysMax,
-  stepJobsMax,
+  exchangeJobsMax,
 } from "./transaction.ts";
 import {
   jobTokensBytes,
@@ -383,7 +383,7 @@ function readResult(reader: Reader): TransactionOperationResult | null {
     case "setValue":
       return { op, revision: readIndex(reader) };
     case "nextJobs": {
-      const finished = reader.list(stepJobsMax, () => reader.boolean());
+      const finished = reader.list(exchangeJobsMax, () => reader.boolean());
       return { op, finished, taken: readJobTokens(reader), usedUp: readJobTokens(reader) };
     }
     case "putJob":

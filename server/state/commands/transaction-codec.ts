@@ -18,7 +18,7 @@ import {
   conditionsMax,
   operationsMax,
   rangeRowsMax,
-  stepJobsMax,
+  exchangeJobsMax,
   type TransactionCondition,
   type TransactionOperation,
   type TransactionCommand,
@@ -351,7 +351,8 @@ export function readJobToken(reader: Reader): string {
   return token;
 }
 
-export const readJobTokens = (reader: Reader): string[] => reader.list(stepJobsMax, readJobToken);
+export const readJobTokens = (reader: Reader): string[] =>
+  reader.list(exchangeJobsMax, readJobToken);
 
 const readContent = (reader: Reader): Pick<Row, "value" | "contentType"> => ({
   value: readValue(reader),
@@ -452,7 +453,7 @@ function readOperation(reader: Reader): TransactionOperation | null {
     case "nextJobsAt": {
       const queue = readKey(reader);
       const finish = readJobTokens(reader);
-      const take = reader.count(stepJobsMax);
+      const take = reader.count(exchangeJobsMax);
       const step = { op: "nextJobs", queue, finish, take, leaseMs: readTtl(reader) } as const;
       return op === "nextJobs" ? step : { ...step, wallMs: reader.count() };
     }

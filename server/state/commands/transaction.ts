@@ -36,7 +36,7 @@ export const leaseKeysMax = 4_000;
 /** Maximum length of the name of a lock or an election in UTF-8. */
 export const queueNameBytesMax = 1_024;
 /** Maximum number of jobs that `nextJobs` finishes, and maximum number that it takes. */
-export const stepJobsMax = 128;
+export const exchangeJobsMax = 128;
 
 interface ConditionBase {
   /** The key of the row, or the name of the queue for `holder`. */

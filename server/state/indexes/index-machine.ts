@@ -5,7 +5,7 @@ import type { FieldIndexCommand, FieldIndexDefinition } from "../commands/field-
 import { exceededLimit, indexListIn, isSameIndex, putIndexList } from "./index-list.ts";
 import { progressIn, putProgress, type IndexWrite } from "./index-rows.ts";
 import type { IndexWork } from "./indexed-values.ts";
-import { steps } from "./steps.ts";
+import { slices } from "./slices.ts";
 
 /** Returns the result of an empty transaction. `succeeded` is false if a create or a drop has changed nothing. */
 export function runIndexCommand(
@@ -16,7 +16,7 @@ export function runIndexCommand(
   let succeeded = true;
   if (command.op === "create") succeeded = create(write, command);
   else if (command.op === "drop") succeeded = drop(write, command);
-  else work.rows += steps[command.op](write);
+  else work.rows += slices[command.op](write);
   return { op: "transaction", succeeded, results: [], revision: write.revision };
 }
 

@@ -5,17 +5,17 @@
  * so hashes, snapshots, backups and standbys have it without knowing it. An index never changes the result of a write.
  *
  *   put ───────────────────────────────► moves the entry of its key at once
- *   removal ─► queue of removed keys ──► a *sweep* step deletes the entry later
- *   create ──► *build* steps ──────────► add the entries of older keys; then the index is *ready*
- *   drop ────► *clear* steps ──────────► delete its rows
+ *   removal ─► queue of removed keys ──► a *sweep* slice deletes the entry later
+ *   create ──► *build* slices ──────────► add the entries of older keys; then the index is *ready*
+ *   drop ────► *clear* slices ──────────► delete its rows
  *
  * Invariant: in a ready index, each existing key has exactly the entry of its current value. Every other entry is *dead*: its
  * key does not exist, and is in the queue. Queries skip dead entries (`index-view.ts`).
  *
  * A removal leaves its entries, because one command can remove 10,000 keys, whose entries are scattered over the disk.
  *
- * The leader proposes the steps (`server/replica/loop/index-steps.ts`). A step names no keys. It reads the rows when it is
- * applied, so it may be lost or repeated (`steps.ts`).
+ * The leader proposes the slices (`server/replica/loop/index-slices.ts`). A slice names no keys. It reads the rows when it is
+ * applied, so it may be lost or repeated (`slices.ts`).
  */
 
 import type { Index } from "../../raft/entry.ts";
@@ -27,15 +27,15 @@ import { fieldsOf, IndexEntries } from "./index-entries.ts";
 import { covers, type FieldIndex } from "./index-list.ts";
 import type { IndexWrite } from "./index-rows.ts";
 import { addRemovedKeys } from "./removed-keys.ts";
-import { buildBytesMax, stepKeys } from "./steps.ts";
+import { buildBytesMax, sliceKeys } from "./slices.ts";
 
 /** Counts the work for indexes since a state was opened. It paces the node, and is no part of the state. */
 export class IndexWork {
   /** About the rows of indexes that were changed. */
   rows = 0;
   /**
-   * The keys that were created under the prefix of an index, once for each such index. Steps may have to visit them.
-   * During a build, a large value counts as several keys, because bytes limit a build step too.
+   * The keys that were created under the prefix of an index, once for each such index. Slices may have to visit them.
+   * During a build, a large value counts as several keys, because bytes limit a build slice too.
    */
   newKeys = 0;
 }
@@ -63,7 +63,7 @@ export class IndexedValues extends RowsLayer {
       if (before === null && row.key.startsWith(fieldIndex.prefix))
         this.#write.work.newKeys += fieldIndex.isReady
           ? 1
-          : 1 + (stepKeys * row.value.byteLength) / buildBytesMax;
+          : 1 + (sliceKeys * row.value.byteLength) / buildBytesMax;
       if (!covers(fieldIndex, row.key)) continue;
       if (object === undefined) object = objectIn(row.value);
       this.#entriesOf(fieldIndex.id).set(row.key, fieldsOf(fieldIndex, object));

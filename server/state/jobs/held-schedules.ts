@@ -1,6 +1,6 @@
 /**
  * A *held* schedule waits until its last occurrence has left the queue, or until there is space. Its key has a later time than
- * its next occurrence. So it is not due, and costs steps and waiting workers nothing.
+ * its next occurrence. So it is not due, and costs exchanges and waiting workers nothing.
  *
  * A node holds a schedule (`server/features/jobs/schedules.ts`). The state machine releases it in the entry that removes the
  * last occurrence, whichever command that is.

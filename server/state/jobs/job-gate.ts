@@ -48,7 +48,7 @@ function limitIn(row: Row | null): RateLimit | null {
   return isCount(max) && isCount(perMs) && max > 0 && perMs > 0 ? { max, perMs } : null;
 }
 
-/** The highest limit on taken jobs. A step reads one small row for each taken job. */
+/** The highest limit on taken jobs. An exchange reads one small row for each taken job. */
 export const concurrencyMax = 10_000;
 
 function concurrencyIn(row: Row | null): number | null {

@@ -20,7 +20,7 @@ import {
 } from "../commands/job-rows.ts";
 import { valueBytesMax } from "../commands/row.ts";
 import {
-  stepJobsMax,
+  exchangeJobsMax,
   type NextJobsOperation,
   type NextJobsResult,
 } from "../commands/transaction.ts";
@@ -35,14 +35,18 @@ import { freePlaces, revokeEndedLeases } from "./taken-jobs.ts";
 /** Maximum number of due schedules that one operation reports. */
 const schedulesMax = 16;
 
-export function nextJobs(rows: Rows, operation: NextJobsOperation, step: JobEntry): NextJobsResult {
+export function nextJobs(
+  rows: Rows,
+  operation: NextJobsOperation,
+  entry: JobEntry,
+): NextJobsResult {
   const { queue, finish, leaseMs } = operation;
-  const { revision, rules } = step;
+  const { revision, rules } = entry;
   const finished = finish.map((token) =>
-    rules.finishBeforeTake(rows, { queue, token, result: null }, step),
+    rules.finishBeforeTake(rows, { queue, token, result: null }, entry),
   );
   releaseGroups(rows, revision);
-  const { jobs, count, schedules, gate } = choose(rows, operation, step);
+  const { jobs, count, schedules, gate } = choose(rows, operation, entry);
   const taken: string[] = [];
   const usedUp = schedules.map(({ row }) => tokenOfDueKey(queue, row.key));
   const suspects: string[] = [];
@@ -80,7 +84,7 @@ export function nextJobs(rows: Rows, operation: NextJobsOperation, step: JobEntr
   const max = gate !== null && taken.length > 0 ? rules.concurrencyOf(gate) : null;
   if (max) {
     const revoked = revokeEndedLeases(rows, { queue, max }, revision);
-    usedUp.push(...revoked.slice(0, stepJobsMax - taken.length - usedUp.length));
+    usedUp.push(...revoked.slice(0, exchangeJobsMax - taken.length - usedUp.length));
   }
   const result = { op: "nextJobs", finished, taken, usedUp } as const;
   return suspects.length === 0 ? result : { ...result, suspects };
@@ -120,6 +124,6 @@ function choose(
   const room = Math.min(gate.room, max === null ? Infinity : freePlaces(rows, queue, max));
   if (room === 0) return { jobs: [], count: 0, schedules: [], gate };
   const schedules = due.inLane(scheduleLane, schedulesMax);
-  const count = Math.min(take, room, stepJobsMax - schedules.length);
+  const count = Math.min(take, room, exchangeJobsMax - schedules.length);
   return { jobs: due.first(count), count, schedules, gate };
 }

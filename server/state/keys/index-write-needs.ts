@@ -1,5 +1,5 @@
 /**
- * The rows of indexes that writes and steps will read and change (`prefetch.ts`).
+ * The rows of indexes that writes and slices will read and change (`prefetch.ts`).
  *
  * | command | stages |
  * |---|---|
@@ -38,8 +38,8 @@ import {
   partsToSweep,
   rangeLeft,
   rowsToBuild,
-  stepKeys,
-} from "../indexes/steps.ts";
+  sliceKeys,
+} from "../indexes/slices.ts";
 
 const keyNeed = (key: string, use: KeyNeed["use"]): KeyNeed => ({ kind: "key", key, use });
 const changedRange = (range: KeyRange, limit: number): RangeNeed => ({
@@ -89,7 +89,7 @@ export function trialNeedsOf(needs: readonly Need[], fieldIndex: FieldIndex): Ne
       return [keyNeed(backOf(need.key), "read")];
     if (need.kind !== "range" || need.use !== "delete") return [];
     const range = { start: backOf(need.range.start), end: backOf(need.range.end) };
-    return [{ kind: "range", range, limit: Math.min(need.limit, stepKeys), use: "read" }];
+    return [{ kind: "range", range, limit: Math.min(need.limit, sliceKeys), use: "read" }];
   });
 }
 
@@ -149,15 +149,15 @@ function* build(rows: RowReader, keysMax: number): Stages {
   const built = nextToBuild(rows);
   if (built === undefined) return;
   const range = rangeLeft(rows, built.id, built.prefix);
-  yield [{ kind: "range", range, limit: stepKeys, bytesMax: buildBytesMax, use: "read" }];
-  const changes = rowsToBuild(rows, built, Math.min(keysMax, stepKeys)).found.flatMap(
+  yield [{ kind: "range", range, limit: sliceKeys, bytesMax: buildBytesMax, use: "read" }];
+  const changes = rowsToBuild(rows, built, Math.min(keysMax, sliceKeys)).found.flatMap(
     ({ key, value }) => (covers(built, key) ? changesOfPut([built], key, value) : []),
   );
   const last = changes.at(-1);
   if (last === undefined) return;
   // The back rows are neighbours, so one scan costs less than a search for each of them.
   const [start, end] = [backKey(built.id, range.start), backKey(built.id, afterKey(last.key))];
-  yield [changedRange({ start, end }, stepKeys)];
+  yield [changedRange({ start, end }, sliceKeys)];
   // Many new entries shift each other between pages, up to the pages beside the first and the last entry.
   yield [...entryNeeds(rows, changes), changedRange(prefixRange(entriesPrefix(built.id)), 1)];
 }
@@ -165,7 +165,7 @@ function* build(rows: RowReader, keysMax: number): Stages {
 function* sweep(rows: RowReader, keysMax: number): Stages {
   yield [keyNeed(removedQueueKey, anyRow)];
   const [first, end] = queueEndsIn(rows);
-  yield [changedRange({ start: partKey(first), end: partKey(end) }, stepKeys)];
+  yield [changedRange({ start: partKey(first), end: partKey(end) }, sliceKeys)];
   const keys = partsToSweep(rows).flat().slice(0, keysMax);
   const changes = keys.flatMap((key) =>
     indexesOf(rows, key).map(({ id }) => ({ id, key, fields: null })),
@@ -199,7 +199,7 @@ function* drop(rows: RowReader): Stages {
 
 export const needOfIndexCommand = ({ op }: FieldIndexCommand): StagesNeed => ({
   kind: "stages",
-  rowCount: stepKeys,
+  rowCount: sliceKeys,
   isEarly: false,
   stages: { build, sweep, clear, create, drop }[op],
 });

@@ -43,8 +43,8 @@ import { indexGrowthOf } from "./index-growth.ts";
 
 /**
  * - `frees`: it makes the data smaller, or removes rows and stores little besides its idempotency key.
- * - `deletesObject`: it writes the tombstone of an object, or is a step in the removal of its keys.
- * - `upkeep`: it is a step of other work that ends with less data. It moves a job, renews something, or sets an expiry.
+ * - `deletesObject`: it writes the tombstone of an object, or is a slice in the removal of its keys.
+ * - `upkeep`: it is a slice of other work that ends with less data. It moves a job, renews something, or sets an expiry.
  * - `neutral`: it adds no data of the user. It takes a lock, deletes a missing key, or has a condition that does not hold.
  * - `overwrites`: it replaces values by others of equal size.
  * - `adds`: it makes the data larger.
@@ -73,7 +73,7 @@ export type EffectState = Pick<StateMachine, "readRows" | "requests" | "applied"
 
 /** A write that removes rows may store a result that is this much larger than these rows. */
 const resultSlackBytes = 2 << 10;
-/** A step of upkeep adds at most this many bytes of rows. */
+/** A write of upkeep adds at most this many bytes of rows. */
 const upkeepBytesMax = 16 << 10;
 
 /** A call that sets an expiry may make the state this much larger, as a counter of visits does. */
@@ -203,12 +203,13 @@ class Trial {
     const indexBytes = Math.max(0, indexGrowthOf(this.#rows, changes));
     const rowGrowth = indexBytes + changes.growthDownTo(-keptBytes - indexBytes - 1);
     // `nextJobs` chooses its rows when it is applied, and stores little besides the rows that it replaces.
-    const isJobStep = this.#done.length === 1 && this.#done[0]?.op === "nextJobs";
+    const isExchange = this.#done.length === 1 && this.#done[0]?.op === "nextJobs";
     return {
-      purpose: isJobStep && rowGrowth > 0 ? "upkeep" : this.#purpose(changes, rowGrowth, keptBytes),
+      purpose:
+        isExchange && rowGrowth > 0 ? "upkeep" : this.#purpose(changes, rowGrowth, keptBytes),
       growthBytes: Math.max(0, rowGrowth + keptBytes),
       writtenBytes:
-        (isJobStep ? Math.max(0, rowGrowth) : changes.writtenBytes + indexBytes) + keptBytes,
+        (isExchange ? Math.max(0, rowGrowth) : changes.writtenBytes + indexBytes) + keptBytes,
       skippedBytes: this.#skippedBytes,
       changedKeys: [
         ...this.#overlay.changes.keys(),

@@ -10,9 +10,9 @@
  *                       ┌─┴─┐  ┌─┴─┐
  *                leaves ▒▒  ▒  ▒▒▒ ▒ ─► merge  about 30 series, with about 70 values of each
  *
- * Each *part* of the tree has blocks. If the root is full, a command also takes a step, which empties one full part:
+ * Each *part* of the tree has blocks. If the root is full, a command also takes a slice, which empties one full part:
  *
- * - A branch appends its values to its children. If a child is full, the step goes to that child instead.
+ * - A branch appends its values to its children. If a child is full, the slice goes to that child instead.
  * - A leaf merges its values into their series. If it has too many series, it is split instead.
  *
  * A branch with too many children is split when it is emptied, so the tree grows at its root, like a B-tree. A deeper
@@ -62,7 +62,7 @@ export interface TreeLimits {
   readonly partBytes: number;
   readonly childrenMax: number;
   readonly leafSeriesMax: number;
-  /** A step merges no further series after it has changed this many rows. */
+  /** A slice merges no further series after it has changed this many rows. */
   readonly mergedRowsMax: number;
 }
 
@@ -78,8 +78,8 @@ export const treeLimits: TreeLimits = {
 
 /** A smaller block is continued by the next one, so that small commands do not make a row each. */
 const blockBytesMin = 2 << 10;
-/** A command takes one more step for each such share by which the root is too full. So the steps keep up with any load. */
-const stepsPerFill = 4;
+/** A command takes one more slice for each such share by which the root is too full. So the slices keep up with any load. */
+const slicesPerFill = 4;
 
 const firstName = "" as PackedName;
 
@@ -98,8 +98,8 @@ export class PendingValues {
 
   add(runs: readonly ValueRun[], merge: SeriesMerge): void {
     let root = this.#append(this.#readRoot() ?? this.#newLeaf(firstName), runs);
-    for (let steps = 0; steps <= stepsPerFill * (this.#fill(root) - 1); steps++) {
-      const parts = this.#step(root, merge);
+    for (let slices = 0; slices <= slicesPerFill * (this.#fill(root) - 1); slices++) {
+      const parts = this.#runSlice(root, merge);
       root = parts.length === 1 ? (parts[0] as TreePart) : this.#newBranch(parts);
     }
     this.#writeRoot(root);
@@ -114,7 +114,7 @@ export class PendingValues {
     else this.#writeRoot(rest);
   }
 
-  // ------------------------------------------------------------------ steps
+  // ------------------------------------------------------------------ slices
 
   /**
    * At least 1 if the part is full. Parts hold from half to one and a half times the average, depending on their id.
@@ -127,12 +127,12 @@ export class PendingValues {
   }
 
   /** Empties a full part, or one below it. Returns the parts that replace it in its parent. */
-  #step(part: TreePart, merge: SeriesMerge): TreePart[] {
+  #runSlice(part: TreePart, merge: SeriesMerge): TreePart[] {
     if (part.isLeaf) return this.#emptyLeaf(part, merge);
     const children = childrenOfPart(this.#rows, part);
     const at = children.findIndex((child) => this.#fill(child) >= 1);
     if (at < 0) return this.#emptyBranch(part, children);
-    children.splice(at, 1, ...this.#step(children[at] as TreePart, merge));
+    children.splice(at, 1, ...this.#runSlice(children[at] as TreePart, merge));
     this.#put(branchKey(part.id), packChildren(children));
     return [part];
   }
@@ -160,7 +160,7 @@ export class PendingValues {
         return this.#append(at === 0 ? empty : this.#newLeaf(nameOfRun(runs[0] as ValueRun)), runs);
       });
     }
-    // If not all series fit into the step, those with the most values make the most room.
+    // If not all series fit into the slice, those with the most values make the most room.
     series.sort(([, a], [, b]) => countInRuns(b) - countInRuns(a));
     let rows = 0;
     const left = series.flatMap(([name, runs]) => {

@@ -8,7 +8,7 @@ import { metricsText } from "../../../server/api/metrics/metrics.ts";
 import { archiveLagsOf, lagOf } from "../../../server/features/standby/archives.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { frameCommand, machineNumbers } from "../../../server/state/commands/command-header.ts";
-import { encodeIndexCommand, indexSteps } from "../../../server/state/commands/field-index.ts";
+import { encodeIndexCommand, indexSlices } from "../../../server/state/commands/field-index.ts";
 import { transactionOf } from "../../../server/state/commands/transaction.ts";
 import { utf8Bytes, withScene } from "../../storage/store-scene.ts";
 
@@ -143,7 +143,7 @@ test("the expiry of many named keys is no reason for a segment, but the end of a
 test("the steps for an index are no reason for a segment, but its creation and its drop are", () => {
   withScene((scene) => {
     const header = { origin: nodeId(1), runId: 2, sequence: 3 };
-    const entries = [...indexSteps, "create" as const, "drop" as const]
+    const entries = [...indexSlices, "create" as const, "drop" as const]
       .map((op) => encodeIndexCommand({ op, prefix: "", fields: ["a"], flat: false }))
       .map((bytes) => scene.entry("command", frameCommand(header, bytes, machineNumbers.indexes)));
     assert.equal(entries.map(isHousekeeping), [true, true, true, false, false]);

@@ -177,7 +177,7 @@ export class WrittenArchive {
     const path = join(this.#directory, "base.sqlite");
     const head = { clusterId, applied: store.applied, digest: store.digest() };
     const writer = new BackupWriter({ driver, path, view: roomy(store.prepareSnapshot()), head });
-    while (writer.step(1 << 20) === "more") await nextTurn();
+    while (writer.runSlice(1 << 20) === "more") await nextTurn();
     if (damagingSql !== null) {
       const database = driver.open(path);
       database.exec(damagingSql);

@@ -5,7 +5,7 @@ import { SeededRandom } from "../../../lab/world/random.ts";
 import { must } from "../../../server/base/assert.ts";
 import { encodeCatalogCommand } from "../../../server/state/catalog/catalog-command.ts";
 import type { PlainCommand } from "../../../server/state/commands/command.ts";
-import { encodeIndexCommand, indexSteps } from "../../../server/state/commands/field-index.ts";
+import { encodeIndexCommand, indexSlices } from "../../../server/state/commands/field-index.ts";
 import {
   isInGroupLane,
   jobStateBytes,
@@ -205,7 +205,7 @@ export class DrawnStore {
   }
 
   #writeIndex(): void {
-    const op = this.#random.pick(["create", "create", "drop", "build", ...indexSteps] as const);
+    const op = this.#random.pick(["create", "create", "drop", "build", ...indexSlices] as const);
     const prefix = this.#random.pick(indexPrefixes);
     const data = framedFor(
       "indexes",

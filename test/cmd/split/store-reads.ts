@@ -18,7 +18,7 @@ import type { Row } from "../../../server/state/commands/row.ts";
 import type { SeriesNamesResult } from "../../../server/state/commands/series.ts";
 import { indexListIn } from "../../../server/state/indexes/index-list.ts";
 import { entriesPrefix, textOf } from "../../../server/state/indexes/index-rows.ts";
-import { dueSteps } from "../../../server/state/indexes/steps.ts";
+import { dueSlices } from "../../../server/state/indexes/slices.ts";
 import { indexKeyOf } from "../../../server/state/jobs/job-index.ts";
 import { leasesPrefix } from "../../../server/state/jobs/taken-jobs.ts";
 import {
@@ -152,7 +152,7 @@ export class StoreReads {
 
   #indexes(): unknown[] {
     for (const store of this.#stores) {
-      for (let due = store.readRows(dueSteps); due.length > 0; due = store.readRows(dueSteps))
+      for (let due = store.readRows(dueSlices); due.length > 0; due = store.readRows(dueSlices))
         for (const op of due) runIn(store, framedFor("indexes", encodeIndexCommand({ op })));
     }
     return indexPrefixes.map((prefix) => {

@@ -35,7 +35,7 @@ function writer(scene: Scene): BackupWriter {
 
 function written(scene: Scene): string {
   const backup = writer(scene);
-  while (backup.step(1_000) === "more");
+  while (backup.runSlice(1_000) === "more");
   return pathOf(scene);
 }
 
@@ -61,7 +61,7 @@ test("a backup holds the rows of one instant, whatever is written meanwhile", ()
     const digest = scene.store.digest();
     const backup = writer(scene);
     let steps = 1;
-    for (; backup.step(1_000) === "more"; steps++) {
+    for (; backup.runSlice(1_000) === "more"; steps++) {
       scene.put(`k${steps}`, "newer");
       scene.delete(`k${300 - steps}`);
       scene.put(`new${steps}`, "x");
@@ -162,7 +162,7 @@ test("a disk without room for it leaves nothing, and the next one is made", () =
     filled(scene, 50);
     const backup = writer(scene);
     failing.sql = "INSERT INTO kv (";
-    assert.is(backup.step(1_000), "full");
+    assert.is(backup.runSlice(1_000), "full");
     failing.sql = null;
     assert.not.ok(existsSync(pathOf(scene)));
     assert.ok(read(written(scene)) !== null);
@@ -173,14 +173,14 @@ test("a state that is replaced under it ends it", () => {
   withScene((scene) => {
     filled(scene, 50);
     const backup = writer(scene);
-    assert.is(backup.step(100), "more");
+    assert.is(backup.runSlice(100), "more");
     const recovery = scene.store.beginRecovery(
       { ...scene.store.applied, configuration: members },
       { ...scene.store.digest(), stateHash: "0".repeat(16) },
     );
     assert.is(recovery.finish(), null);
     recovery.install();
-    assert.is(backup.step(100), "lost");
+    assert.is(backup.runSlice(100), "lost");
     assert.not.ok(existsSync(pathOf(scene)));
   });
 });

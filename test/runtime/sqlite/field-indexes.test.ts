@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { encodeCommand } from "../../../server/state/commands/command-codec.ts";
-import { indexSteps } from "../../../server/state/commands/field-index.ts";
+import { indexSlices } from "../../../server/state/commands/field-index.ts";
 import { prefixRange } from "../../../server/state/commands/key-range.ts";
 import { transactionOf } from "../../../server/state/commands/transaction.ts";
 import { newestRules } from "../../../server/state/keys/newest-rules.ts";
@@ -13,7 +13,7 @@ import {
   definitions,
   doForIndex,
   drawWrite,
-  finishSteps,
+  finishSlices,
   indexedKeys,
   scalars,
 } from "../../storage/indexed-scene.ts";
@@ -23,7 +23,7 @@ const byA = { prefix: "", fields: ["a"], flat: false };
 
 function create(scene: Scene, definition = byA): number {
   assert.ok(doForIndex(scene, { op: "create", ...definition }));
-  return finishSteps(scene);
+  return finishSlices(scene);
 }
 
 const nested = (depth: number): string => "[".repeat(depth) + "]".repeat(depth);
@@ -59,7 +59,7 @@ test("every runtime has the recorded hash, whenever it flushes or installs a sna
         scene.do(drawWrite(random, 1, values), at);
         if (at === 600)
           for (const each of definitions) doForIndex(scene, { op: "create", ...each }, at);
-        if (at % 10 === 0) doForIndex(scene, { op: random.pick(indexSteps) }, at);
+        if (at % 10 === 0) doForIndex(scene, { op: random.pick(indexSlices) }, at);
         if (at % flushEvery === 0) scene.store.flush();
         if (at === 100 * flushEvery) copyState(first, (scene = second));
       }
@@ -93,7 +93,7 @@ test("the longest entry survives a snapshot, and is swept", () => {
     copyState(scene, other);
     assert.equal(indexedKeys(other, definition), [key]);
     other.delete(key);
-    finishSteps(other);
+    finishSlices(other);
     assert.equal(other.keys({ prefix: "\0index" }), [
       "\0index-list",
       "\0index-progress/1",
@@ -102,7 +102,7 @@ test("the longest entry survives a snapshot, and is swept", () => {
   });
 });
 
-test("a build, a large deletion and a drop work in steps, and leave no rows", () => {
+test("a build, a large deletion and a drop work in slices, and leave no rows", () => {
   withScene((scene) => {
     for (let at = 0; at < 2_000; at++) scene.put(`${at % 2}/${at}`, `{"a":${at}}`);
     assert.is(create(scene), 16);
@@ -110,12 +110,12 @@ test("a build, a large deletion and a drop work in steps, and leave no rows", ()
     scene.do(transactionOf([], { op: "deleteRange", range: prefixRange("0/"), limit: null }));
     assert.is(scene.store.indexWork.rows, rows, "the deletion changes no entry");
     assert.equal(indexedKeys(scene, byA).slice(0, 2), ["1/1", "1/3"]);
-    assert.is(finishSteps(scene), 8);
+    assert.is(finishSlices(scene), 8);
     assert.equal(
       [1, 2].map(() => doForIndex(scene, { op: "drop", ...byA })),
       [true, false],
     );
-    assert.is(finishSteps(scene), 8);
+    assert.is(finishSlices(scene), 8);
     assert.equal(scene.keys({ prefix: "\0index" }), ["\0index-list", "\0index-removed"]);
   });
 });

@@ -18,8 +18,8 @@ import { execute } from "../../../server/state/keys/execute.ts";
 import type { Feature } from "../../../server/state/keys/known-features.ts";
 import { rulesIn } from "../../../server/state/rules.ts";
 
-const withSteps: readonly Feature[] = ["job-steps"];
-const withOptions: readonly Feature[] = [...withSteps, "job-options"];
+const withExchanges: readonly Feature[] = ["job-steps"];
+const withOptions: readonly Feature[] = [...withExchanges, "job-options"];
 const withJobTurns: readonly Feature[] = [...withOptions, "job-turns"];
 
 class Queue {
@@ -44,10 +44,10 @@ class Queue {
   /** The stored states of the taken jobs. */
   next(take: number, finish: readonly string[] = []): string[] {
     const result = this.#run({ op: "nextJobs", queue: "q", finish, take, leaseMs: 20 });
-    const step = result.op === "transaction" ? result.results[0] : undefined;
-    if (step?.op !== "nextJobs") throw new Error("the step has failed");
+    const exchange = result.op === "transaction" ? result.results[0] : undefined;
+    if (exchange?.op !== "nextJobs") throw new Error("the exchange has failed");
     const stateOf = (token: string) => this.stored.get(dueKey("q", token))?.value;
-    return step.taken.map((token) => new TextDecoder().decode(stateOf(token)));
+    return exchange.taken.map((token) => new TextDecoder().decode(stateOf(token)));
   }
 
   #run(operation: TransactionOperation) {
@@ -58,8 +58,8 @@ class Queue {
   }
 }
 
-test("before job options, a step changes only the two rows of each job", () => {
-  const queue = new Queue(withSteps);
+test("before job options, an exchange changes only the two rows of each job", () => {
+  const queue = new Queue(withExchanges);
   const states = ['{"attempt":1,"retryMs":[5],"keysIfFailed":["q/x"]}', "{", '{"attempt":4}'];
   for (const [at, state] of states.entries()) queue.add(`0000000000000${at}-${9 - at}`, state);
   assert.equal(queue.next(3, ["00000000000002-7"]), [
@@ -75,7 +75,7 @@ test("before job options, a step changes only the two rows of each job", () => {
 });
 
 test("before job options, a take drops the error of a job", () => {
-  const queue = new Queue(withSteps);
+  const queue = new Queue(withExchanges);
   queue.add("00000000000001-a", '{"attempt":1,"retryMs":[0],"error":"boom"}');
   assert.equal(queue.next(1), ['{"attempt":2,"retryMs":[0],"isTaken":true}']);
 });

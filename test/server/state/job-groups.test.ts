@@ -66,8 +66,8 @@ class Queue {
   }
 
   next(finish: readonly string[], take: number) {
-    const step = { op: "nextJobs", queue: "q", finish, take, leaseMs: 20 } as const;
-    return this.do({ ...step, wallMs: this.nowMs })[0] as NextJobsResult;
+    const exchange = { op: "nextJobs", queue: "q", finish, take, leaseMs: 20 } as const;
+    return this.do({ ...exchange, wallMs: this.nowMs })[0] as NextJobsResult;
   }
 
   /** In the order of their keys. */

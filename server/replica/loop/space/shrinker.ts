@@ -2,7 +2,7 @@
  * Returns the free pages of the database file to the disk. SQLite searches its list of free pages for each page that it releases,
  * so the cost of a page grows with the deleted data. The work can wait, because new rows use free pages first.
  *
- * A tick has at most one step. Its size follows the time of the step before, and all replicas of a node share that time:
+ * A tick has at most one slice. Its size follows the time of the slice before, and all replicas of a node share that time:
  *
  *   clients use the node                             a tenth of the thread
  *   the node is idle, or the history needs room      half of the thread
@@ -22,8 +22,8 @@ export interface ShrinkerOptions extends Pick<ReplicaPorts, "limits"> {
   readonly shares: Pick<ResponseBudget, "backgroundTime" | "scanTime">;
 }
 
-const [shortStepMs, longStepMs] = [2, 12];
-const stepBytesMin = 4 << 10;
+const [shortSliceMs, longSliceMs] = [2, 12];
+const sliceBytesMin = 4 << 10;
 /** The pages for this many released bytes are fetched together. */
 const fetchBytes = 1 << 20;
 /** Below this many times the watermark, the history is about to give way (`disk-monitor.ts`). */
@@ -31,7 +31,7 @@ const tightFactor = 2;
 
 export class Shrinker {
   readonly #options: ShrinkerOptions;
-  #stepBytes = stepBytesMin;
+  #sliceBytes = sliceBytesMin;
   /** Bytes that can be released before the next prefetch. */
   #fetchedBytes = 0;
   #isFetching = false;
@@ -52,7 +52,7 @@ export class Shrinker {
   tick(): boolean {
     const { disk, limits, machine } = this.#options;
     const bytes =
-      disk.own === "ok" ? this.#pacedStep() : machine.shrinkSome(limits.shrinkTickBytes);
+      disk.own === "ok" ? this.#pacedSlice() : machine.shrinkSome(limits.shrinkTickBytes);
     if (bytes === null) return false;
     this.#isUnderWay = bytes > 0;
     this.#fetchedBytes = bytes > 0 ? this.#fetchedBytes - bytes : 0;
@@ -62,8 +62,8 @@ export class Shrinker {
     return isDue;
   }
 
-  /** Null if the step has to wait. */
-  #pacedStep(): number | null {
+  /** Null if the slice has to wait. */
+  #pacedSlice(): number | null {
     const { disk, limits, machine, nowMs, shares, traffic } = this.#options;
     const isEager = traffic.isIdle(nowMs()) || disk.freeBytes < tightFactor * disk.neededBytes;
     const share = isEager && !shares.scanTime.isSpent ? shares.scanTime : shares.backgroundTime;
@@ -77,11 +77,11 @@ export class Shrinker {
       if (fetching !== null) return null;
     }
     const startMs = nowMs();
-    const bytes = machine.shrinkSome(Math.min(this.#stepBytes, limits.shrinkTickBytes));
+    const bytes = machine.shrinkSome(Math.min(this.#sliceBytes, limits.shrinkTickBytes));
     const tookMs = nowMs() - startMs;
     share.spend(tookMs);
-    const stepMs = share === shares.scanTime ? longStepMs : shortStepMs;
-    this.#stepBytes = Math.max(stepBytesMin, bytes * Math.min(2, stepMs / tookMs));
+    const sliceMs = share === shares.scanTime ? longSliceMs : shortSliceMs;
+    this.#sliceBytes = Math.max(sliceBytesMin, bytes * Math.min(2, sliceMs / tookMs));
     return bytes;
   }
 }

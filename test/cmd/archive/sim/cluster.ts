@@ -159,7 +159,7 @@ export class SimGroup {
     const view = roomy(machine.prepareSnapshot());
     const head = { clusterId, applied: machine.applied, digest: machine.digest() };
     const writer = new BackupWriter({ driver, path, view, head });
-    while (writer.step(1 << 20) === "more");
+    while (writer.runSlice(1 << 20) === "more");
     const content = readFileSync(path);
     const sha256 = createHash("sha256").update(content).digest("hex");
     this.byBackup.set(sha256, this.newest);

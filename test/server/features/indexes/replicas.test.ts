@@ -28,7 +28,7 @@ const definition = { prefix: "", fields: ["name"], flat: false };
 const all = { ...definition, equals: [] };
 const value = Buffer.from(JSON.stringify({ name: "n".repeat(250) }));
 
-/** `store` is on a follower. Its reads have very small steps. */
+/** `store` is on a follower. Its reads have very small slices. */
 async function cluster(keyCount: number) {
   const database = (): KeyValueStore => {
     const { store } = new Scene(join(root, `${databases.length}.sqlite`), noSyncs);

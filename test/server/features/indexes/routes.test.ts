@@ -106,7 +106,7 @@ test("each limit of indexes is named when it is reached", async () => {
   assert.match((await create("a/b")).text, /409.*at most 8 indexes.*not_applied/);
   for (let at = 8; at < 64; at++) assert.is((await create(`${at}`)).status, 200);
   assert.match((await create("b")).text, /409.*at most 64 indexes/);
-  store.holdsIndexSteps = true;
+  store.holdsIndexSlices = true;
   for (let at = 0; at <= 64; at++) {
     assert.is((await create("a")).status, 200);
     await ask("DELETE", "/v1/indexes?prefix=a/&fields=a");
@@ -139,7 +139,7 @@ test("a cursor belongs to its query, and cannot widen it", async () => {
 
 test("a query fails while the index is dropping or building", async () => {
   const { ask, find, store } = await scene();
-  store.holdsIndexSteps = true;
+  store.holdsIndexSlices = true;
   for (const [method, state, status] of [
     ["DELETE", "dropping", 404],
     ["PUT", "building", 409],

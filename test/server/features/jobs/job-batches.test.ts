@@ -179,7 +179,7 @@ testScene("a token needs the right to write the keys of the queue", async (scene
   assert.equal(await statusesOf({ write: ["mail/"] }), [201, 200, 200, 200]);
 });
 
-test("a step lists nothing, and needs one write although a job is lost", async () => {
+test("an exchange lists nothing, and needs one write although a job is lost", async () => {
   const scene = new JobScene();
   await addAll(scene, numbers(3));
   scene.store.list = () => assert.unreachable("a listing") as never;

@@ -10,7 +10,7 @@ import type { CommandStore } from "../../../../server/store/command-store.ts";
 import type { ListRowsOptions } from "../../../../server/store/options.ts";
 import { MapShards } from "../../api/shards/map-shards.ts";
 import { client } from "../../asker.ts";
-import { useSteppedRows } from "../../stepped-rows.ts";
+import { useSlicedRows } from "../../sliced-rows.ts";
 
 interface Page {
   readonly rows: readonly { readonly key: string }[];
@@ -21,8 +21,8 @@ interface Page {
 
 type Get = (target: string) => Promise<string>;
 
-/** A page has 24 steps, and a step passes two deleted rows. */
-const stepsMax = 24;
+/** A page has 24 slices, and a slice passes two deleted rows. */
+const slicesMax = 24;
 const gone = (prefix: string) =>
   Array.from({ length: 200 }, (_, at) => [`${prefix}${100 + at}`, false] as const);
 const kept = ["b/200x", "b0", "d", "e/050", "e/400", "g"];
@@ -34,9 +34,9 @@ const grouped = ["b/", "b0", "d", "e/", "g"];
 
 function oneStore() {
   const { ask, store } = client();
-  const work = useSteppedRows(store, keys);
+  const work = useSlicedRows(store, keys);
   const get: Get = async (target) => {
-    work.steps = 0;
+    work.slices = 0;
     return (await ask("GET", target)).text;
   };
   return { ask, get, store, work };
@@ -46,7 +46,7 @@ function overShards(): Get {
   const shards = new MapShards(3);
   for (const [shard, store] of shards.stores.entries()) {
     const own = [...keys].filter(([key]) => shardOfKey(key, shards.layout) === shard);
-    useSteppedRows(store, new Map(own));
+    useSlicedRows(store, new Map(own));
   }
   return async (target) => (await shards.merged(`GET ${target}`)).text();
 }
@@ -86,7 +86,7 @@ async function checkListings(get: Get, check?: () => void): Promise<void> {
 
 test("a page ends after a bounded amount of work, and its cursor leaves nothing out", async () => {
   const { get, work } = oneStore();
-  await checkListings(get, () => assert.ok(work.steps <= stepsMax, `${work.steps} steps`));
+  await checkListings(get, () => assert.ok(work.slices <= slicesMax, `${work.slices} slices`));
 });
 
 test("a merged page may be empty too, and its cursor leaves nothing out", async () => {
@@ -117,7 +117,7 @@ test("streams have all rows", async () => {
 
 test("a count goes in parts only if the request asks for that", async () => {
   const { get, work } = oneStore();
-  const bounded = (): void => assert.ok(work.steps <= stepsMax, `${work.steps} steps`);
+  const bounded = (): void => assert.ok(work.slices <= slicesMax, `${work.slices} slices`);
   for (const [source, check] of [[get, bounded], [overShards()]] as const) {
     for (const [range, count] of [
       ["", 6],
@@ -150,9 +150,9 @@ test("a long read ends when its client has gone, and never with a short result",
   const { store, work } = oneStore();
   const signal = AbortSignal.abort();
   for (const read of [() => store.list({ signal }), () => store.count({ signal })]) {
-    work.steps = 0;
+    work.slices = 0;
     assert.is((await read()).ok, false);
-    assert.is(work.steps, stepsMax);
+    assert.is(work.slices, slicesMax);
   }
 });
 

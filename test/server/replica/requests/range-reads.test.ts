@@ -1,4 +1,4 @@
-/** Listings and counts in steps. */
+/** Listings and counts in slices. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -7,9 +7,9 @@ import { RangeReads } from "../../../../server/replica/requests/range-reads.ts";
 import { index } from "../../../../server/raft/entry.ts";
 import { rangeOf } from "../../../../server/store/options.ts";
 
-/** Each step counts one row, and there is always another one. */
-function endless(): { reads: RangeReads; steps: () => number } {
-  let steps = 0;
+/** Each slice counts one row, and there is always another one. */
+function endless(): { reads: RangeReads; slices: () => number } {
+  let slices = 0;
   const clock = {
     soon: (run: () => void) => run(),
     monotonicMs: () => 0,
@@ -25,20 +25,20 @@ function endless(): { reads: RangeReads; steps: () => number } {
     clock,
     limits: defaultLimits,
     read: (query, { level = "linearizable" }) => {
-      if (query.type === "count") steps++;
+      if (query.type === "count") slices++;
       const answer = { type: "count", count: 1, rest: rangeOf({}) } as const;
       const meta = level === "local" ? { level, ageMs: 0 } : { level };
       return Promise.resolve({ ok: true, answer, meta, revision: index(1) });
     },
   });
-  return { reads, steps: () => steps };
+  return { reads, slices: () => slices };
 }
 
 test("a count whose client has disconnected fails after one part", async () => {
-  const { reads, steps } = endless();
+  const { reads, slices } = endless();
   const answer = await reads.count({ signal: AbortSignal.abort() });
   assert.is(answer.ok, false);
-  assert.is(steps(), 24);
+  assert.is(slices(), 24);
 });
 
 test("long reads at a revision let other reads pass, and end with their clients", async () => {

@@ -221,7 +221,7 @@ test("a copy keeps its share of the time, however long its steps and its pauses 
   ] as const) {
     let nowMs = 0;
     const slices = new CopySlices({ monotonicMs: () => nowMs }, 4);
-    for (let slice = 0; slice < 1_000; slice++, nowMs += pauseMs) {
+    for (let stint = 0; stint < 1_000; stint++, nowMs += pauseMs) {
       slices.run(() => {
         nowMs += stepMs;
         return "more";

@@ -284,20 +284,28 @@ test("when renewals have used their part of the reserve, jobs are still worked o
   });
 });
 
-test("steps in flight take and finish jobs when the reserve is used up", () => {
+test("exchanges in flight take and finish jobs when the reserve is used up", () => {
   const { nodes, write, writeAll, flood } = cluster();
   writeAll(times(200, (at) => addingJob(`job-${at}`)));
   write(putOf("k", 1));
   nodes.quotaBytes = 1;
   flood(() => times(200, () => forMinutes(doing({ op: "touch", key: "k", ttlMs: 600_000 }))));
-  const step = { op: "nextJobs", queue: "mail", finish: [], take: 2, leaseMs: 600_000 } as const;
+  const exchange = {
+    op: "nextJobs",
+    queue: "mail",
+    finish: [],
+    take: 2,
+    leaseMs: 600_000,
+  } as const;
   const resultsOf = (answers: readonly WriteAnswer[]) =>
     answers
       .flatMap((each) => (each.ok && each.result.op === "transaction" ? each.result.results : []))
       .filter((result) => result.op === "nextJobs");
-  const tokens = resultsOf(writeAll(times(100, () => doing(step)))).map((each) => each.taken);
+  const tokens = resultsOf(writeAll(times(100, () => doing(exchange)))).map((each) => each.taken);
   assert.is(new Set(tokens.flat()).size, 200);
-  const ends = resultsOf(writeAll(tokens.map((finish) => forMinutes(doing({ ...step, finish })))));
+  const ends = resultsOf(
+    writeAll(tokens.map((finish) => forMinutes(doing({ ...exchange, finish })))),
+  );
   assert.equal(
     ends.flatMap(({ finished }) => finished),
     times(200, () => true),

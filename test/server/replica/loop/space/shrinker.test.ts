@@ -70,18 +70,18 @@ test("an idle node, and one whose history needs room, take half of the time", ()
   }
 });
 
-test("a node that is short of space takes the largest step in each tick", () => {
+test("a node that is short of space takes the largest slice in each tick", () => {
   for (const own of ["low", "full"])
     assert.is(node({ disk: { own }, fetching() {} })(10).bytes, 10 * limits.shrinkTickBytes);
 });
 
-test("checkpoints truncate the file on the way and at the end, but not after a skipped step", () => {
+test("checkpoints truncate the file on the way and at the end, but not after a skipped slice", () => {
   const freeBytes = 2.5 * limits.shrinkBytes;
   const { bytes, checkpoints } = node({ pageMs: 5, freeBytes })(50_000);
   assert.equal([bytes, checkpoints], [freeBytes, 3]);
 });
 
-test("no step runs before its pages are fetched", () => {
+test("no slice runs before its pages are fetched", () => {
   const waiting: (() => void)[] = [];
   const run = node({ pageMs: 2, fetching: (done) => waiting.push(done) });
   assert.is(run().bytes, 0);

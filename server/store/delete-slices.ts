@@ -5,27 +5,27 @@ import { rangeRowsMax } from "../state/commands/transaction.ts";
 import type { DeleteRowsOptions, RowSelection } from "./options.ts";
 import type { DeleteRangeAnswer, Store } from "./store.ts";
 
-export interface StepsAnswer {
-  /** The answer to the last step. If it succeeded, `deleted` is the number of all keys. */
+export interface SlicesAnswer {
+  /** The answer to the last slice. If it succeeded, `deleted` is the number of all keys. */
   readonly answer: DeleteRangeAnswer;
-  /** The number of keys that the steps before it have deleted. */
+  /** The number of keys that the slices before it have deleted. */
   readonly before: number;
 }
 
-/** Other writes wait for a step. If its rows are cold or large, it should have only this many. */
-export const smallStepRows = 500;
+/** Other writes wait for a slice. If its rows are cold or large, it should have only this many. */
+export const smallSliceRows = 500;
 
-/** Deletes in steps, so other clients see the keys disappear in parts. Keys that are written meanwhile may remain. */
-export async function deleteInSteps(
+/** Deletes in slices, so other clients see the keys disappear in parts. Keys that are written meanwhile may remain. */
+export async function deleteInSlices(
   store: Pick<Store, "deleteRange">,
   selection: RowSelection,
   {
-    stepRows = () => rangeRowsMax,
+    sliceRows = () => rangeRowsMax,
     ...options
-  }: DeleteRowsOptions & { readonly stepRows?: () => number } = {},
-): Promise<StepsAnswer> {
+  }: DeleteRowsOptions & { readonly sliceRows?: () => number } = {},
+): Promise<SlicesAnswer> {
   for (let before = 0; ;) {
-    const limit = stepRows();
+    const limit = sliceRows();
     const answer = await store.deleteRange(selection, { ...options, limit });
     if (!answer.ok) return { answer, before };
     const deleted = before + answer.deleted;
@@ -37,7 +37,7 @@ export async function deleteInSteps(
 const [pollMs, waitMsMax] = [10, 3_000];
 
 /**
- * A step waits while the history copies the rows of the step before. Otherwise unflushed rows would pile up until all writes have
+ * A slice waits while the history copies the rows of the slice before. Otherwise unflushed rows would pile up until all writes have
  * to wait. The limit leaves time for the write within the default timeout of a client.
  */
 export async function awaitHistory(

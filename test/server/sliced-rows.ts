@@ -1,4 +1,4 @@
-/** Lets a store list and count as a node does, in very small steps, over rows of which many are deleted. */
+/** Lets a store list and count as a node does, in very small slices, over rows of which many are deleted. */
 
 import { defaultLimits } from "../../server/limits.ts";
 import { index } from "../../server/raft/entry.ts";
@@ -17,8 +17,8 @@ const rowOf = (key: string): Row => ({
   ...{ revision, createRevision: revision },
 });
 
-/** `keys` says for each key whether it exists or is deleted. The result counts the steps. */
-export function useSteppedRows(store: TestStore, keys: ReadonlyMap<string, boolean>) {
+/** `keys` says for each key whether it exists or is deleted. The result counts the slices. */
+export function useSlicedRows(store: TestStore, keys: ReadonlyMap<string, boolean>) {
   const sorted = [...keys.keys()].sort(compareKeys);
   const get = (key: string): Row | null => (keys.get(key) === true ? rowOf(key) : null);
   const reader: RowReader = {
@@ -32,7 +32,7 @@ export function useSteppedRows(store: TestStore, keys: ReadonlyMap<string, boole
       return mergeRows([], options.reverse ? changes.toReversed() : changes, options);
     },
   };
-  const work = { steps: 0 };
+  const work = { slices: 0 };
   const reads = new RangeReads({
     clock: { soon: later, monotonicMs: () => 0, after: (_ms, run) => later(run) },
     limits: { ...defaultLimits, listGoneMax: 1, countRowsMax: 1 },
@@ -43,7 +43,7 @@ export function useSteppedRows(store: TestStore, keys: ReadonlyMap<string, boole
       const found = { ok: true, meta: { level: "linearizable" }, revision } as const;
       if (query.type !== "list" && query.type !== "count")
         return { ...found, answer: { type: "get", row: null } };
-      work.steps++;
+      work.slices++;
       return {
         ...found,
         answer: query.type === "list" ? list(reader, query) : count(reader, query),

@@ -1,4 +1,4 @@
-/** The leader proposes the steps for indexes of values. The nodes have real databases, and the time is simulated. */
+/** The leader proposes the slices for indexes of values. The nodes have real databases, and the time is simulated. */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,7 +18,7 @@ import { afterEveryKey, prefixRange } from "../../../../server/state/commands/ke
 import { transactionOf } from "../../../../server/state/commands/transaction.ts";
 import { progressIn } from "../../../../server/state/indexes/index-rows.ts";
 import { partsIn } from "../../../../server/state/indexes/removed-keys.ts";
-import { buildBytesMax, dueSteps, stepKeys } from "../../../../server/state/indexes/steps.ts";
+import { buildBytesMax, dueSlices, sliceKeys } from "../../../../server/state/indexes/slices.ts";
 import { isActive, knownFeatures } from "../../../../server/state/keys/known-features.ts";
 import type { FileSyncs } from "../../../../storage/state/checkpoint.ts";
 import type { KeyValueStore } from "../../../../storage/state/key-value-store.ts";
@@ -58,7 +58,7 @@ class Cluster extends SimulatedNodes {
   }
 
   get due(): string[] {
-    return this.leading.machine.readRows(dueSteps);
+    return this.leading.machine.readRows(dueSlices);
   }
 
   /** The number of entries in the first index. */
@@ -104,7 +104,7 @@ class Cluster extends SimulatedNodes {
     );
   }
 
-  /** Waits for the last step, and recomputes the indexes. */
+  /** Waits for the last slice, and recomputes the indexes. */
   finish(limitMs = 1_000): void {
     this.time.until(() => this.due.length === 0, limitMs);
     const backlog = this.leading.machine.readRows((rows) =>
@@ -116,17 +116,17 @@ class Cluster extends SimulatedNodes {
   }
 }
 
-for (const [what, keysPerStep, text] of [
-  ["many keys", stepKeys, "{}"],
+for (const [what, keysPerSlice, text] of [
+  ["many keys", sliceKeys, "{}"],
   ["large values", 2, "x".repeat(0.99 * buildBytesMax)],
 ] as const) {
   test(`a build ends although ${what} are created ahead of it`, () => {
     const cluster = new Cluster(1);
-    cluster.append(2 * keysPerStep, text);
+    cluster.append(2 * keysPerSlice, text);
     cluster.change("create");
     for (let ticks = 0; cluster.due.includes("build"); ticks++) {
       assert.ok(ticks < 6, "the build does not catch up");
-      cluster.append(1.5 * keysPerStep, text);
+      cluster.append(1.5 * keysPerSlice, text);
       cluster.time.run(tickMs);
     }
     cluster.finish();
@@ -177,23 +177,23 @@ test("expiry, sweeps, checkpoints and the trimming of the log keep up with stead
   );
 });
 
-test("a build takes several steps in a tick only while no client uses the node", () => {
+test("a build takes several slices in a tick only while no client uses the node", () => {
   const cluster = new Cluster(1);
-  cluster.append(60 * stepKeys);
+  cluster.append(60 * sliceKeys);
   cluster.change("create");
-  const stepsIn = (ticks: number, request = () => {}) => {
+  const slicesIn = (ticks: number, request = () => {}) => {
     const before = cluster.entries;
     for (let tick = 0; tick < ticks; tick++) {
       request();
       cluster.time.run(tickMs);
     }
-    return (cluster.entries - before) / stepKeys;
+    return (cluster.entries - before) / sliceKeys;
   };
-  assert.ok(stepsIn(15, () => cluster.leading.read(() => {})) <= 15);
-  assert.ok(stepsIn(15) > 25);
+  assert.ok(slicesIn(15, () => cluster.leading.read(() => {})) <= 15);
+  assert.ok(slicesIn(15) > 25);
 });
 
-test("an idle leader takes a step in each tick, and then rests again", () => {
+test("an idle leader takes a slice in each tick, and then rests again", () => {
   const cluster = new Cluster(3);
   const idleEvents = (): number => {
     cluster.time.run(30_000);
@@ -202,12 +202,12 @@ test("an idle leader takes a step in each tick, and then rests again", () => {
     cluster.time.until(() => ++events > 0 && cluster.time.nowMs >= endMs, 20_000);
     return events;
   };
-  cluster.append(6 * stepKeys);
+  cluster.append(6 * sliceKeys);
   const before = idleEvents();
   assert.ok(before < (3 * 10_000) / tickMs, `the nodes do not rest: ${before} events`);
   for (const change of [
     () => cluster.change("create"),
-    () => cluster.remove(3 * stepKeys),
+    () => cluster.remove(3 * sliceKeys),
     () => cluster.change("drop"),
   ]) {
     change();
@@ -220,7 +220,7 @@ test("an idle leader takes a step in each tick, and then rests again", () => {
 
 test("a quota pauses a build but no sweep or clear, and the build resumes without a request", () => {
   const cluster = new Cluster(1);
-  cluster.append(3 * stepKeys);
+  cluster.append(3 * sliceKeys);
   cluster.change("create");
   cluster.change("create", "b");
   cluster.time.until(() => cluster.entries > 0, 1_000);
@@ -228,23 +228,23 @@ test("a quota pauses a build but no sweep or clear, and the build resumes withou
   cluster.remove(10);
   cluster.change("drop", "b");
   cluster.time.run(30_000);
-  assert.equal([cluster.due, cluster.entries], [["build"], stepKeys - 10]);
+  assert.equal([cluster.due, cluster.entries], [["build"], sliceKeys - 10]);
   cluster.quotaBytes = null;
   cluster.finish(5_000);
-  assert.is(cluster.entries, 3 * stepKeys - 10);
+  assert.is(cluster.entries, 3 * sliceKeys - 10);
 });
 
 test("a new leader continues a build", () => {
   const cluster = new Cluster(3);
-  cluster.append(5 * stepKeys);
+  cluster.append(5 * sliceKeys);
   cluster.change("create");
-  cluster.time.until(() => cluster.entries >= 2 * stepKeys, 1_000);
+  cluster.time.until(() => cluster.entries >= 2 * sliceKeys, 1_000);
   cluster.crash(cluster.awaitLeader());
   cluster.awaitLeader();
   assert.equal(cluster.due, ["build"]);
-  assert.ok(cluster.entries >= stepKeys);
+  assert.ok(cluster.entries >= sliceKeys);
   cluster.finish();
-  assert.is(cluster.entries, 5 * stepKeys);
+  assert.is(cluster.entries, 5 * sliceKeys);
 });
 
 test.run();

@@ -1,10 +1,10 @@
-/** A listing that is interrupted at any row, while its rows change, equals a listing in one step. */
+/** A listing that is interrupted at any row, while its rows change, equals a listing in one slice. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { SeededRandom } from "../../../../lab/world/random.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
-import { SteppedReads } from "../../../../server/replica/requests/stepped-reads.ts";
+import { SlicedReads } from "../../../../server/replica/requests/sliced-reads.ts";
 import { Watches } from "../../../../server/replica/watch/watches.ts";
 import type { ListQuery } from "../../../../server/state/commands/command.ts";
 import { prefixRange } from "../../../../server/state/commands/key-range.ts";
@@ -19,7 +19,7 @@ const whole: ListQuery = {
   ...{ limit: 10_000, keysOnly: false, bytesMax: Infinity, groups: null },
 };
 
-/** A scanned row takes `rowMs`, and `between` runs between two steps. */
+/** A scanned row takes `rowMs`, and `between` runs between two slices. */
 function listerOf({ store }: Scene, rowMs: () => number, between: () => void) {
   const time = { nowMs: 0, longestMs: 0 };
   const after = (ms: number, run: () => void) => {
@@ -52,7 +52,7 @@ function listerOf({ store }: Scene, rowMs: () => number, between: () => void) {
       time.longestMs = Math.max(time.longestMs, time.nowMs - startMs);
     }
   };
-  const reads = new SteppedReads(new ResponseBudget(defaultLimits, clock), {
+  const reads = new SlicedReads(new ResponseBudget(defaultLimits, clock), {
     isCold: false,
     prefetch: () => null,
   });
@@ -63,13 +63,13 @@ function listerOf({ store }: Scene, rowMs: () => number, between: () => void) {
   const compare = async (query: ListQuery): Promise<void> => {
     const check = (found: unknown): void =>
       assert.equal(found, lookUp(query), JSON.stringify(query));
-    await reads.read((_, step) => check(step.look(query, lookUp)), { query, newest });
+    await reads.read((_, slice) => check(slice.look(query, lookUp)), { query, newest });
     assert.is(watches.followers.size, 0);
   };
   return { compare, time };
 }
 
-test("puts, deletions, new deadlines and flushes between the steps are all in the result", () =>
+test("puts, deletions, new deadlines and flushes between the slices are all in the result", () =>
   withSceneFor(async (scene) => {
     const random = new SeededRandom(1);
     const anyKey = (): string => `k${random.below(20)}${random.pick(["", "/a", "/b", "/c"])}`;
@@ -96,7 +96,7 @@ test("puts, deletions, new deadlines and flushes between the steps are all in th
     }
   }));
 
-test("a large listing of cached rows has no long step, even while its rows are written", () =>
+test("a large listing of cached rows has no long slice, even while its rows are written", () =>
   withSceneFor(async (scene) => {
     for (let at = 0; at < 1_000; at++) scene.put(`k${at}/a`, "");
     const { compare, time } = listerOf(
@@ -129,7 +129,7 @@ test("a listing of groups reads each group about once, while their first rows ar
     }
   }));
 
-test("a listing has all groups, and no long step, if thousands lose their first row at once", () =>
+test("a listing has all groups, and no long slice, if thousands lose their first row at once", () =>
   withSceneFor(async (scene) => {
     const groups = Array.from({ length: 3_000 }, (_, at) => `k${at}/`);
     for (const group of groups) for (const name of ["a", "b"]) scene.put(group + name, "");

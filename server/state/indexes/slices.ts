@@ -1,9 +1,9 @@
 /**
- * The steps that build, sweep and clear indexes. Rows and bytes limit a step, never the time, so all nodes do equal work.
- * A step without work changes nothing. Each step returns about the number of rows that it has visited.
+ * The slices that build, sweep and clear indexes. Rows and bytes limit a slice, never the time, so all nodes do equal work.
+ * A slice without work changes nothing. Each slice returns about the number of rows that it has visited.
  */
 
-import type { IndexStep } from "../commands/field-index.ts";
+import type { IndexSlice } from "../commands/field-index.ts";
 import { afterKey, afterPrefix, firstKey, type KeyRange } from "../commands/key-range.ts";
 import type { Row } from "../commands/row.ts";
 import { firstKeysIn, type RowReader } from "../rows/rows.ts";
@@ -20,14 +20,14 @@ import {
 import { hasRemovedKeys, partsIn, removeFirstParts } from "./removed-keys.ts";
 
 /** These limits decide what a stored log entry does, so they never change. */
-export const stepKeys = 128;
+export const sliceKeys = 128;
 export const buildBytesMax = 1 << 20;
-export const clearRowsMax = 2 * stepKeys;
+export const clearRowsMax = 2 * sliceKeys;
 
-/** The steps that have work. */
-export function dueSteps(rows: RowReader): IndexStep[] {
+/** The slices that have work. */
+export function dueSlices(rows: RowReader): IndexSlice[] {
   const { lastId, dropped } = indexListIn(rows);
-  const due: IndexStep[] = [];
+  const due: IndexSlice[] = [];
   if (lastId > 0 && hasRemovedKeys(rows)) due.push("sweep");
   if (dropped.length > 0) due.push("clear");
   if (nextToBuild(rows) !== undefined) due.push("build");
@@ -44,17 +44,17 @@ export function nextToBuild(rows: RowReader): FieldIndex | undefined {
   return unfinished.sort((a, b) => sizeOf(a) - sizeOf(b))[0];
 }
 
-/** The keys under `prefix` that the steps for an index have not passed yet. */
+/** The keys under `prefix` that the slices for an index have not passed yet. */
 export function rangeLeft(rows: RowReader, id: number, prefix: string): KeyRange {
   const { after } = progressIn(rows, id);
   return { start: after === null ? prefix || firstKey : afterKey(after), end: afterPrefix(prefix) };
 }
 
-/** The rows of the next build step. */
+/** The rows of the next build slice. */
 export function rowsToBuild(
   rows: RowReader,
   { id, prefix }: FieldIndex,
-  keysMax: number = stepKeys,
+  keysMax: number = sliceKeys,
 ): { found: Row[]; isLast: boolean } {
   const found: Row[] = [];
   let bytes = 0;
@@ -83,10 +83,10 @@ function build(write: IndexWrite): number {
     );
     putIndexList(write, { ...list, indexes });
   }
-  return Math.max(stepKeys, changed);
+  return Math.max(sliceKeys, changed);
 }
 
-/** The parts of the next sweep step. A key counts once for each index that covers it. */
+/** The parts of the next sweep slice. A key counts once for each index that covers it. */
 export function partsToSweep(rows: RowReader): (readonly string[])[] {
   const { indexes } = indexListIn(rows);
   const parts: (readonly string[])[] = [];
@@ -95,7 +95,7 @@ export function partsToSweep(rows: RowReader): (readonly string[])[] {
     parts.push(keys);
     for (const key of keys)
       count += Math.max(1, indexes.filter((each) => covers(each, key)).length);
-    if (count >= stepKeys) break;
+    if (count >= sliceKeys) break;
   }
   return parts;
 }
@@ -136,7 +136,7 @@ function clear(write: IndexWrite): number {
   return keys.length;
 }
 
-export const steps: Readonly<Record<IndexStep, (write: IndexWrite) => number>> = {
+export const slices: Readonly<Record<IndexSlice, (write: IndexWrite) => number>> = {
   build,
   sweep,
   clear,

@@ -1,5 +1,5 @@
 /**
- * One step of a read. It follows the scans of the read, and interrupts them with `StepOver` when its time is over. It then
+ * One slice of a read. It follows the scans of the read, and interrupts them with `SliceOver` when its time is over. It then
  * knows where the read was: `need` names the rows that come next, and `rest` continues with them.
  */
 
@@ -14,25 +14,25 @@ import type { Need, RangeNeed } from "../../state/keys/prefetch.ts";
 import type { ReadTimer, RowReader, ScanOptions } from "../../state/rows/rows.ts";
 import type { KeptRows } from "./kept-rows.ts";
 
-export class StepOver extends Error {
-  override name = "StepOver";
+export class SliceOver extends Error {
+  override name = "SliceOver";
 }
 
-/** Answers a query. It passes `timer` to the state machine, and lets `StepOver` pass. */
+/** Answers a query. It passes `timer` to the state machine, and lets `SliceOver` pass. */
 export type TimedLookUp<T> = (query: Query, timer?: ReadTimer) => T;
 
-export interface StepRules {
-  /** Earlier steps have made this many of the reads. The time of the step begins after them, so each step gets further. */
+export interface SliceRules {
+  /** Earlier slices have made this many of the reads. The time of the slice begins after them, so each slice gets further. */
   readonly cachedReads: number;
-  /** The step gives the response, so it also has the time that cached rows need. */
+  /** The slice gives the response, so it also has the time that cached rows need. */
   readonly isAttempt: boolean;
-  /** If it returns true, the step ends before it scans. */
+  /** If it returns true, the slice ends before it scans. */
   readonly mustWait?: () => boolean;
-  /** The rows of the earlier steps of a listing. This step adds its own. */
+  /** The rows of the earlier slices of a listing. This slice adds its own. */
   readonly kept?: KeptRows | undefined;
 }
 
-export const stepMs = 4;
+export const sliceMs = 4;
 /** The processor time for a cached row. The other costs are in such rows. */
 const rowMs = 0.02;
 /** An attempt gets at most this time for cached rows. */
@@ -41,13 +41,13 @@ const [indexKeyCost, scanCost, bytesPerCost] = [0.15, 3, 8 << 10];
 /** The rows to prefetch if the query does not tell how far its scan goes. */
 const guessedRows = 1_000;
 
-export class ReadStep implements ReadTimer {
+export class ReadSlice implements ReadTimer {
   readonly #clock: Pick<Clock, "monotonicMs">;
-  readonly #rules: StepRules;
+  readonly #rules: SliceRules;
   /** Null before the first scan. */
   #startMs: number | null = null;
   #endMs: number | null = null;
-  /** The time that the reads of earlier steps have taken again. */
+  /** The time that the reads of earlier slices have taken again. */
   #repeatedMs = 0;
   /** The time that the later reads need if they are cached. */
   #allowedMs = 0;
@@ -57,14 +57,14 @@ export class ReadStep implements ReadTimer {
   /** Further reads that the kept rows have served. */
   keptReads = 0;
 
-  constructor(clock: Pick<Clock, "monotonicMs">, rules: StepRules) {
+  constructor(clock: Pick<Clock, "monotonicMs">, rules: SliceRules) {
     this.#clock = clock;
     this.#rules = rules;
   }
 
   /** Starts the time, before the first scan. */
   start(): this {
-    if (this.#startMs === null && this.#rules.mustWait?.() === true) throw new StepOver();
+    if (this.#startMs === null && this.#rules.mustWait?.() === true) throw new SliceOver();
     this.#startMs ??= this.#clock.monotonicMs();
     return this;
   }
@@ -106,7 +106,7 @@ export class ReadStep implements ReadTimer {
     if (++this.reads === cachedReads) [this.#repeatedMs, this.#allowedMs] = [this.elapsedMs, 0];
     if (this.reads <= cachedReads) return;
     const usedMs = isAttempt || cachedReads > 0 ? this.waitedMs : this.elapsedMs;
-    if (usedMs > stepMs) throw new StepOver();
+    if (usedMs > sliceMs) throw new SliceOver();
   }
 
   skipped(key: string): void {
@@ -175,12 +175,12 @@ export class ReadStep implements ReadTimer {
     return { kind: "range", range, use, reverse: options.reverse, limit: guessedRows };
   }
 
-  /** Reads what the interrupted list or count has left. Null for other queries, and if the step has passed no row. */
-  get rest(): ((step: ReadStep) => unknown) | null {
+  /** Reads what the interrupted list or count has left. Null for other queries, and if the slice has passed no row. */
+  get rest(): ((slice: ReadSlice) => unknown) | null {
     if (this.#progress === null || this.passed === 0) return null;
     const { lookUp } = this.#progress;
     const rest = restOf(this.#progress);
-    return rest && ((step) => step.look(rest, lookUp));
+    return rest && ((slice) => slice.look(rest, lookUp));
   }
 }
 
