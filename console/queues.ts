@@ -53,7 +53,7 @@ const gateText = ({ paused, limit, concurrency }: QueueStatus): string =>
   ].join(" and ");
 
 /** Empty if no job waits in a group. */
-const groupsText = ({ waitingInGroups }: QueueStatus): string =>
+const jobGroupsText = ({ waitingInGroups }: QueueStatus): string =>
   waitingInGroups ? `${amountText(waitingInGroups, "job")} waiting in groups` : "";
 
 export function queuesView(view: OpenView): View {
@@ -80,7 +80,7 @@ async function queueLines(found: string, signal: AbortSignal): Promise<LiveRow[]
           name,
         }),
       );
-      const heldBack = [gateText(status), groupsText(status)].filter(Boolean).join("; ");
+      const heldBack = [gateText(status), jobGroupsText(status)].filter(Boolean).join("; ");
       return [[found, nameLink(viewAddress("queues", { name }), name), ...numbers, heldBack]];
     } catch (error) {
       if (!noQueueCodes.has(codeOf(error))) throw error;

@@ -5,7 +5,7 @@ import { leadMsOf, nowMsOf } from "../node/service/runner/runner-shard.ts";
 import { JobGate, pausedKey, queueOfGateRow } from "../server/state/jobs/job-gate.ts";
 import { jobStateIn } from "../server/state/jobs/job-state.ts";
 import { isDate, msSince } from "../server/state/commands/dates.ts";
-import { dueInMsOf, isInGroupLane, jobOfKey } from "../server/state/commands/job-rows.ts";
+import { dueInMsOf, isInJobGroupLane, jobOfKey } from "../server/state/commands/job-rows.ts";
 import type { Row } from "../server/state/commands/row.ts";
 import { heldDatesKey, leaseOfKey } from "../server/state/rows/hidden-rows.ts";
 
@@ -44,7 +44,7 @@ export function* dueTimesIn(rows: Iterable<Row>, clocks: Clocks): Generator<DueT
     if (call?.type === "alarm" && leadMsOf(clocks) > 0)
       yield { inMs: call.at - clocks.wallMs, of: "call" };
     const job = jobOfKey(key);
-    if (job !== null && !isInGroupLane(job.lane))
+    if (job !== null && !isInJobGroupLane(job.lane))
       yield { inMs: dueInMsOf(job, jobClocks), of: jobStateIn(value).isTaken ? "takenJob" : "job" };
     const queue = queueOfGateRow(key);
     if (queue === null || key === pausedKey(queue)) continue;

@@ -2,15 +2,15 @@
  * Calls on one key take effect in the order in which the program made them. Requests travel over several connections and
  * may be retried, so the client sends a call only after the earlier calls on its keys have ended.
  *
- * Calls that cannot change each other's effect form a *group* and run at the same time: reads, and additions to a
- * counter. A write is a group of its own. Each key has a chain of groups:
+ * Calls that cannot change each other's effect form a *cohort* and run at the same time: reads, and additions to a
+ * counter. A write is a cohort of its own. Each key has a chain of cohorts:
  *
  *   put ◄── get, get, get ◄── incr, incr ◄── delete
  *
- * Writes that share requests are a group too, with the reads and additions between them. They are passed to their queue in
+ * Writes that share requests are a cohort too, with the reads and additions between them. They are passed to their queue in
  * order, and the queue keeps that order (`call-queue.ts`).
  *
- * A group takes no more calls once another call waits for it. So a call waits only for earlier calls, and calls with
+ * A cohort takes no more calls once another call waits for it. So a call waits only for earlier calls, and calls with
  * several keys cannot wait for each other in a circle.
  */
 
@@ -25,7 +25,7 @@ import { isSelected, type Selection } from "../values/selection.ts";
 import { shardOfKey } from "../wire/shard-key.ts";
 
 /**
- * How a call uses a key. Calls with equal uses form a group, except for `write`. `look` is a read that may take long: it
+ * How a call uses a key. Calls with equal uses form a cohort, except for `write`. `look` is a read that may take long: it
  * waits for earlier writes, and no later call waits for it. `queue` is a call whose `send` puts it into a queue at once.
  */
 export type Use = "read" | "look" | "write" | `queue${string}` | `add${string}`;
@@ -54,28 +54,28 @@ export const additionUse = (
 export const textOfKey = (key: unknown): string =>
   typeof key === "string" ? key : typeof key === "number" ? String(key) : "";
 
-class Group {
+class Cohort {
   readonly keys: Claim["keys"];
   readonly use: Use;
-  /** The group before this one on its key. Null after this group has ended. */
-  before: Group | null;
+  /** The cohort before this one on its key. Null after this cohort has ended. */
+  before: Cohort | null;
   /** Whether further calls may join. */
   isOpen: boolean;
-  /** The calls that have not ended. A call ends only after the groups that it waits for. */
+  /** The calls that have not ended. A call ends only after the cohorts that it waits for. */
   calls = 0;
   /** For the use `queue`: resolves when the newest call is in the queue. Null if it is. */
   queued: Promise<void> | null = null;
-  /** Null until a call waits for the group. */
+  /** Null until a call waits for the cohort. */
   onEnd: (() => void)[] | null = null;
 
-  constructor({ keys, use }: Claim, before: Group | null) {
+  constructor({ keys, use }: Claim, before: Cohort | null) {
     this.keys = keys;
     this.use = use;
     this.before = before;
     this.isOpen = use !== "write";
   }
 
-  /** Makes later calls of this group wait until the function is called that this returns. */
+  /** Makes later calls of this cohort wait until the function is called that this returns. */
   hold(): () => void {
     let release = (): void => {};
     const queued = new Promise<void>((resolve) => (release = resolve));
@@ -94,10 +94,10 @@ class Group {
 }
 
 export class CallOrder {
-  /** The newest group of each key that has calls. */
-  readonly #last = new Map<string, Group>();
+  /** The newest cohort of each key that has calls. */
+  readonly #last = new Map<string, Cohort>();
   /** The newest deletion of each range that has calls. It ends after the earlier ones of its range. */
-  readonly #ranges = new Map<string, Group>();
+  readonly #ranges = new Map<string, Cohort>();
   /** The waiting calls of the shard that a claim concerns. Answers of other shards must not keep them from being overdue. */
   readonly #waitingOf: (claim: Claim | undefined) => WaitingCalls<null>;
 
@@ -127,13 +127,13 @@ export class CallOrder {
     const earlier: Promise<void>[] = [];
     // All waits come before the first join, so that a call does not wait for itself.
     for (const claim of claims) this.#collectEarlier(claim, earlier);
-    const groups: Group[] = [];
-    for (const claim of claims) if (claim.use !== "look") groups.push(this.#join(claim));
+    const cohorts: Cohort[] = [];
+    for (const claim of claims) if (claim.use !== "look") cohorts.push(this.#join(claim));
     const leave = (): void => {
-      for (const group of groups.splice(0)) this.#leave(group);
+      for (const cohort of cohorts.splice(0)) this.#leave(cohort);
     };
     if (earlier.length > 0) {
-      const release = groups[0]?.use.startsWith("queue") === true ? groups[0].hold() : null;
+      const release = cohorts[0]?.use.startsWith("queue") === true ? cohorts[0].hold() : null;
       await this.#awaitEarlier(Promise.all(earlier), waiting.add(call, null), () => {
         release?.();
         leave();
@@ -193,17 +193,17 @@ export class CallOrder {
     const isFree = this.#ranges.size === 0 && !this.#last.has(claim.keys);
     if (!isFree || claim.use === "look") return this.run([claim], call, send);
     const waiting = this.#waitingOf(claim);
-    const group = this.#join(claim);
+    const cohort = this.#join(claim);
     const sending = send();
     // These run before the reactions of the caller.
     sending.then(
       () => {
         this.#answered(waiting);
-        return this.#leave(group);
+        return this.#leave(cohort);
       },
       (error: unknown) => {
         this.#failed(waiting, error);
-        this.#leave(group);
+        this.#leave(cohort);
       },
     );
     return sending;
@@ -236,35 +236,36 @@ export class CallOrder {
     for (const range of this.#ranges.values()) {
       if (overlaps(keys, range.keys as Selection)) earlier.push(range.close());
     }
-    const waitFor = (last: Group | undefined): void => {
+    const waitFor = (last: Cohort | undefined): void => {
       if (last === undefined) return;
       const isAlongside = use === "look" ? last.use === "read" : last.isOpen && last.use === use;
-      const group = isAlongside ? last.before : last;
-      if (group !== null && group.calls > 0) earlier.push(group.close());
+      const cohort = isAlongside ? last.before : last;
+      if (cohort !== null && cohort.calls > 0) earlier.push(cohort.close());
       if (isAlongside && last.queued !== null) earlier.push(last.queued);
     };
     if (typeof keys === "string") return waitFor(this.#last.get(keys));
     for (const [key, last] of this.#last) if (isSelected(key, keys)) waitFor(last);
   }
 
-  #join(claim: Claim): Group {
+  #join(claim: Claim): Cohort {
     const { keys, use } = claim;
     const last = typeof keys === "string" ? this.#last.get(keys) : undefined;
-    const group = last?.isOpen === true && last.use === use ? last : new Group(claim, last ?? null);
-    group.calls++;
-    if (typeof keys === "string") this.#last.set(keys, group);
-    else this.#ranges.set(nameOf(keys), group);
-    return group;
+    const cohort =
+      last?.isOpen === true && last.use === use ? last : new Cohort(claim, last ?? null);
+    cohort.calls++;
+    if (typeof keys === "string") this.#last.set(keys, cohort);
+    else this.#ranges.set(nameOf(keys), cohort);
+    return cohort;
   }
 
-  #leave(group: Group): void {
-    if (--group.calls > 0) return;
-    const { keys } = group;
-    group.before = null;
+  #leave(cohort: Cohort): void {
+    if (--cohort.calls > 0) return;
+    const { keys } = cohort;
+    cohort.before = null;
     const newest = typeof keys === "string" ? this.#last : this.#ranges;
     const name = typeof keys === "string" ? keys : nameOf(keys);
-    if (newest.get(name) === group) newest.delete(name);
-    for (const resolve of group.onEnd ?? []) resolve();
+    if (newest.get(name) === cohort) newest.delete(name);
+    for (const resolve of cohort.onEnd ?? []) resolve();
   }
 }
 

@@ -48,7 +48,7 @@ export function checkedJobOptions(queue: string, value: string, given: JobOption
       "is too long; use at most 3650d",
     );
   checkId(options);
-  checkGroup(options);
+  checkJobGroup(options);
   return keysIfFailed === undefined
     ? options
     : { ...options, keysIfFailed: failedKeys(queue, value, keysIfFailed) };
@@ -57,7 +57,7 @@ export function checkedJobOptions(queue: string, value: string, given: JobOption
 const isId = (id: unknown): boolean => fitsInKey(id, idBytesMax) && !/\p{Cc}/u.test(id);
 const idForm = `has 1 to ${idBytesMax} bytes without control characters`;
 
-function checkGroup({ group, groupMax, at, priority }: JobOptions): void {
+function checkJobGroup({ group, groupMax, at, priority }: JobOptions): void {
   check(group === undefined || isId(group), "group", idForm);
   check(
     group === undefined || (at === undefined && !priority),

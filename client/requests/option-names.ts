@@ -21,7 +21,7 @@ const list = [
 const watched = [...range, ...call, "key", "since", "prev"] as const;
 const waiting = [...call, "ttl", "wait"] as const;
 const ofJob = ["retry", "keysIfFailed", "contentType", "priority", "keepResult"] as const;
-const groupNames = ["group", "groupMax"] as const;
+const jobGroupNames = ["group", "groupMax"] as const;
 const indexQuery = [...read, "equals", "start", "end", "startsWith"] as const;
 const indexList = [...indexQuery, "reverse", "limit", "cursor", "once"] as const;
 const rows = [...range, "after", "limit", "reverse"] as const;
@@ -137,7 +137,16 @@ export const checkedMethods = {
     "shardDepth",
   ]),
   "cluster.compact": writes(call),
-  "jobs.add": writes(["delay", ...ofJob, "id", "at", "keepId", "idUntil", ...groupNames, ...call]),
+  "jobs.add": writes([
+    "delay",
+    ...ofJob,
+    "id",
+    "at",
+    "keepId",
+    "idUntil",
+    ...jobGroupNames,
+    ...call,
+  ]),
   "jobs.take": writes(waiting),
   "jobs.cancel": writes([...call, "running", "finished"]),
   "jobs.retryFailed": guarded(writes([...call, "id"]), { id: [] }),
@@ -156,7 +165,7 @@ export const checkedMethods = {
     ...without(ofJob, ["keysIfFailed"]),
     "at",
     "keepId",
-    ...groupNames,
+    ...jobGroupNames,
   ]),
   "job.giveBack": writes(["delay", "tried", "error"]),
   "job.finish": writes(["result"]),
@@ -222,5 +231,5 @@ export const namesOf = (method: CheckedMethod): readonly string[] => checkedMeth
 export const inheritedNames = without(namesIn(checkedMethods), [
   ...["expiresAt", "keyspace", "flat", "equals", "cursor", "displaceHistory", "sharedRequests"],
   ...["value", "expiry", "database", "seeds", "nodes", "objects", "once", "startsWith"],
-  ...groupNames,
+  ...jobGroupNames,
 ]);

@@ -1,7 +1,7 @@
 /** The children that get each kind of hidden row. A kind without a rule stops the split, because its rows might be lost. */
 
 import { revisionsOfShard, shardOfSelection } from "../../client/wire/shard-key.ts";
-import { dueKey, groupLanes } from "../../server/state/commands/job-rows.ts";
+import { dueKey, jobGroupLanes } from "../../server/state/commands/job-rows.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { IndexList, StoredIndex } from "../../server/state/indexes/index-list.ts";
 import { textOf } from "../../server/state/indexes/index-rows.ts";
@@ -107,7 +107,7 @@ export const hiddenRules: ReadonlyMap<string, Rule> = new Map(
     dates: toAll,
     job: withJob,
     taken: withJob,
-    group: withState(() => groupLanes),
+    group: withState(() => jobGroupLanes),
     steps: withState(() => ""),
     series: byName,
     "series-page": byName,

@@ -12,7 +12,7 @@ import { counted } from "../../server/store/format/counted.ts";
 import {
   dueKey,
   failedQueue,
-  isInGroupLane,
+  isInJobGroupLane,
   isWallLane,
   jobOfKey,
   jobValueKey,
@@ -213,11 +213,11 @@ export class JobWriter implements Batches {
     const wallMs = this.#wallMs();
     const known = new Map<string, QueueContent>();
     // A group releases a waiting job as soon as it has room. So the jobs that count for its limit are stored first.
-    const rank = ({ lane }: HeldJob): number => Number(isInGroupLane(lane));
+    const rank = ({ lane }: HeldJob): number => Number(isInJobGroupLane(lane));
     for (const [at, job] of this.#held.toSorted((a, b) => rank(a) - rank(b)).entries()) {
       const content = known.get(job.queue) ?? (await this.#target.contentOf(job.queue));
       known.set(job.queue, content);
-      const { ids, groupLanes } = content;
+      const { ids, jobGroupLanes } = content;
       if (ids.has(job.id)) {
         this.#counts.kept++;
         continue;
@@ -226,7 +226,7 @@ export class JobWriter implements Batches {
       const dueMs = Math.max(0, Math.min(dueMsMax, await this.#dueMsOf(job, wallMs)));
       // A job that was queued in the source must wait again if its group has jobs here. It precedes the other imported jobs.
       const lane = laneOfState(job.entry.value);
-      const waits = lane !== null && lane !== job.lane && groupLanes.has(lane);
+      const waits = lane !== null && lane !== job.lane && jobGroupLanes.has(lane);
       const place = waits ? { lane, dueMs: 0, ordinal: at } : { dueMs };
       const key = dueKey(job.queue, tokenOf({ ...job, ...place }));
       const hasReceipt = job.lane !== scheduleLane && hasJobState(job.entry);

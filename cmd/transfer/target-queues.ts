@@ -23,7 +23,7 @@ export interface QueueContent {
   /** The ids of the jobs and schedules, and the stems that they hold. */
   readonly ids: Set<string>;
   /** The lanes of the groups that have unfinished jobs. */
-  readonly groupLanes: ReadonlySet<string>;
+  readonly jobGroupLanes: ReadonlySet<string>;
 }
 
 export interface KnownIds {
@@ -46,14 +46,14 @@ export class TargetQueues {
 
   /** Reads the queue as it is now. Throws a `StoreRefused`. */
   async contentOf(queue: string): Promise<QueueContent> {
-    const [ids, groupLanes] = [new Set<string>(), new Set<string>()];
+    const [ids, jobGroupLanes] = [new Set<string>(), new Set<string>()];
     for await (const { key, value } of this.#rowsBelow(duePrefix(queue), { keysOnly: false })) {
       const id = jobOfKey(key)?.id ?? "";
       ids.add(id).add(heldIdOf(queue, id, value));
       const lane = laneOfState(value);
-      if (lane !== null) groupLanes.add(lane);
+      if (lane !== null) jobGroupLanes.add(lane);
     }
-    return { ids, groupLanes };
+    return { ids, jobGroupLanes };
   }
 
   /**

@@ -15,7 +15,7 @@ import { denoPrefix, type DenoWriteCommand } from "./commands/deno-write.ts";
 import { decodeIndexCommand } from "./commands/field-index.ts";
 import {
   dueKey,
-  isInGroupLane,
+  isInJobGroupLane,
   jobOfKey,
   jobValueKey,
   partsOfToken,
@@ -292,7 +292,7 @@ class NeedList {
     this.needs.push({ kind: "key", key, use });
     const job = use === "read" ? null : jobOfKey(key);
     if (job === null) return;
-    if (isInGroupLane(job.lane)) this.needs.push(...needsOfLane(job.queue, job.lane));
+    if (isInJobGroupLane(job.lane)) this.needs.push(...needsOfLane(job.queue, job.lane));
     this.needs.push({
       kind: "key",
       key: indexKeyOf(job.queue, job.id),

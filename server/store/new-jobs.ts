@@ -12,7 +12,7 @@ import {
   type JobState,
 } from "../state/commands/job-rows.ts";
 import type { PutJobOperation } from "../state/commands/transaction.ts";
-import { laneOfGroup } from "../state/jobs/job-groups.ts";
+import { laneOfJobGroup } from "../state/jobs/job-groups.ts";
 import { firstReusedId, stemOfHash } from "../state/jobs/reused-ids.ts";
 import { shownValue } from "./failure.ts";
 import type { NewJob } from "./jobs.ts";
@@ -77,7 +77,7 @@ function firstIdOf({ options }: NewJob, id: string, ids: Pick<JobIds, "next">): 
 export function firstTokenOf(job: NewJob, nowMs: number, ids: Pick<JobIds, "next">): string {
   const { id, priority = 0, atMs, group } = job.options ?? {};
   const own = id === undefined ? ids.next() : firstIdOf(job, id, ids);
-  if (group !== undefined) return jobToken(nowMs, own, laneOfGroup(group));
+  if (group !== undefined) return jobToken(nowMs, own, laneOfJobGroup(group));
   if (atMs !== undefined) return jobToken(atMs, own, wallLane(priority));
   return jobToken(nowMs + job.delayMs, own, logLane(priority));
 }

@@ -11,7 +11,7 @@ import {
   isFrom,
   type KeyRange,
 } from "../../server/state/commands/key-range.ts";
-import { dueKey, groupLanes } from "../../server/state/commands/job-rows.ts";
+import { dueKey, jobGroupLanes } from "../../server/state/commands/job-rows.ts";
 import type { Statements } from "../tables/statements.ts";
 
 /** A gap costs two more queries, so only one of this many missing keys gets one. It is prime, so that it follows no pattern. */
@@ -19,7 +19,7 @@ const missesPerGap = 61;
 const gapsMax = 1_024;
 
 /** The next jobs of a group follow in the same gap, so such a key gets one at once while there is room. */
-const groupLanePart = dueKey("", groupLanes);
+const jobGroupLanePart = dueKey("", jobGroupLanes);
 
 /** Invariant: the table has no key between these two. */
 interface Gap {
@@ -61,7 +61,7 @@ export class KeyGaps {
   missed(key: string): void {
     const { scanIndex, twins } = this.#statements;
     const isDue = ++this.#misses % missesPerGap === 0;
-    const isOfGroup = this.#gaps.length < gapsMax && key.includes(groupLanePart);
+    const isOfGroup = this.#gaps.length < gapsMax && key.includes(jobGroupLanePart);
     if (!(isDue || isOfGroup) || !twins.exist) return;
     const after = (scanIndex.backward.get("", key, 1)?.["key"] ?? "") as string;
     const gap = { after, before: this.endFrom(key) };

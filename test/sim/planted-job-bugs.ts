@@ -134,8 +134,8 @@ const bugs: readonly PlantedBug[] = [
     name: "a group ignores its limit after a failed attempt",
     aim: "group-losses",
     file: "server/state/jobs/job-groups.ts",
-    find: "    group.released++;\n",
-    replace: "    if (jobStateIn(state).error === undefined) group.released++;\n",
+    find: "    jobGroup.released++;\n",
+    replace: "    if (jobStateIn(state).error === undefined) jobGroup.released++;\n",
   },
   {
     name: "a retried job passes the jobs of its group",

@@ -137,7 +137,7 @@ export const newJobFields = {
 };
 
 /** A group has one order, so no option may give a job another place. */
-function groupProblem(
+function jobGroupProblem(
   { group, groupMax, delay, at, priority }: Partial<ValuesOf<typeof newJobFields>>,
   prefix: string,
 ): Failure | null {
@@ -164,7 +164,7 @@ export function newJobOf(
     const detail = `\`${prefix}at\` and \`${prefix}delay\` are both given; give one of them`;
     return badRequest(detail, `${prefix}at`);
   }
-  const problem = groupProblem(fields, prefix);
+  const problem = jobGroupProblem(fields, prefix);
   if (problem !== null) return problem;
   const { id, idUntil, priority, keepResult, group, groupMax } = fields;
   if (idUntil !== undefined && (id === undefined || (fields.keepId ?? 0) > 0)) {

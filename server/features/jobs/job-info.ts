@@ -4,7 +4,7 @@ import * as v from "valibot";
 import { valueProperties } from "../../api/operations/common-fields.ts";
 import {
   dueInMsOf,
-  isInGroupLane,
+  isInJobGroupLane,
   neverMs,
   partsOfToken,
   priorityOf,
@@ -129,7 +129,7 @@ export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): Job
     const suspension = dueInMs > 0 ? state.suspension : undefined;
     const shown = {
       state: stateInQueue(state, dueInMs),
-      waitsInGroup: isInGroupLane(parts.lane) || undefined,
+      waitsInGroup: isInJobGroupLane(parts.lane) || undefined,
       waitsFor: suspension && [...suspension.waitsFor],
       waitingSinceMs: suspension?.sinceMs,
       ...reasonIn(state, hasLeaseEnded),

@@ -6,7 +6,7 @@
 import {
   dueKey,
   failedQueue,
-  isInGroupLane,
+  isInJobGroupLane,
   isOfQueue,
   jobDoneKey,
   jobStateBytes,
@@ -31,7 +31,7 @@ import {
   type TransactionOperation,
   type TransactionOperationResult,
 } from "../../state/commands/transaction.ts";
-import { laneOfGroup } from "../../state/jobs/job-groups.ts";
+import { laneOfJobGroup } from "../../state/jobs/job-groups.ts";
 import { keptMsOf } from "../../state/jobs/job-state.ts";
 
 type Put = Extract<TransactionOperation, { readonly op: "put" }>;
@@ -78,13 +78,13 @@ export const finishOf = (queue: string, token: string): TransactionCommand =>
 
 /** Deletes a job unless it has moved. A release from the lane of its group does not count, and the result tells whether the job was deleted. */
 export const withdrawalOf = (queue: string, token: string): TransactionCommand =>
-  isInGroupLane(token)
+  isInJobGroupLane(token)
     ? transactionOf([], { op: "cancelJob", queue, token })
     : asHolder(queue, token, [remove(valueKeyOfJob(queue, token))]);
 
 /** Deletes a job whatever its worker does meanwhile, unless the worker finishes it. */
 export function cancellationOf(queue: string, known: string): TransactionCommand {
-  const token = isInGroupLane(known) ? tokenAt(known, 0) : known;
+  const token = isInJobGroupLane(known) ? tokenAt(known, 0) : known;
   const queues = [queue, failedQueue(queue)];
   const then = queues.map((each) => ({ op: "cancelJob", queue: each, token }) as const);
   return { op: "transaction", conditions: [], then, otherwise: [] };
@@ -166,7 +166,7 @@ export function retryOf(
   };
   const key = jobValueKey(queue, id);
   const { value, contentType } = found;
-  const lane = state.group === undefined ? logLane(priority) : laneOfGroup(state.group);
+  const lane = state.group === undefined ? logLane(priority) : laneOfJobGroup(state.group);
   const to = tokenOf({ lane, dueMs: clocks.logMs, ordinal, id });
   // Only the state machine knows the end of a group. The condition below keeps the id free.
   const placing = { delayMs: 0, hasNewId: true };

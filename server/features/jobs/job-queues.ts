@@ -32,7 +32,7 @@ import type { Reach } from "../../api/operations/operation.ts";
 import { transactionAnswer } from "../../replica/requests/command-answers.ts";
 import {
   dueKey,
-  isInGroupLane,
+  isInJobGroupLane,
   jobToken,
   neverMs,
   partsOfToken,
@@ -303,7 +303,7 @@ export class JobQueues {
     tokens: readonly string[],
     once: JobWrite,
   ): Promise<Result<{ readonly givenBack: boolean[] }>> {
-    if (tokens.some(isInGroupLane)) return { ...waitsInGroup, field: "tokens" };
+    if (tokens.some(isInJobGroupLane)) return { ...waitsInGroup, field: "tokens" };
     const firstMs = await this.#firstMs(queue, tokens);
     if (typeof firstMs !== "number") return firstMs;
     const giveBack = async (from: string, at: number): Promise<MovedAnswer> => {
@@ -342,7 +342,7 @@ export class JobQueues {
 
   /** Deletes the job. Without a taker, this cancels it. */
   finish(queue: string, token: string, once: JobWrite): Promise<MovedAnswer> {
-    const end = isInGroupLane(token) ? withdrawalOf : finishOf;
+    const end = isInJobGroupLane(token) ? withdrawalOf : finishOf;
     return this.#moved(queue, end(queue, token), once);
   }
 
@@ -352,7 +352,7 @@ export class JobQueues {
    */
   async #stateOf(queue: string, token: string): Promise<JobState | Failure> {
     // A move would take the job out of the order of its group.
-    if (isInGroupLane(token)) return waitsInGroup;
+    if (isInJobGroupLane(token)) return waitsInGroup;
     const clocks = await recentClocks(this.#store, this.#node);
     if ("ok" in clocks) return clocks;
     const answer = await this.#store.get(dueKey(queue, token));

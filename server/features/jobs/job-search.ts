@@ -15,7 +15,7 @@ import {
   dueInMsOf,
   dueKey,
   duePrefix,
-  isInGroupLane,
+  isInJobGroupLane,
   isWallLane,
   jobOfKey,
   partsOfToken,
@@ -59,7 +59,7 @@ type Look = Result<{
 /** The log time from which the job with this key is due. Infinity for other keys, and for a job that its group has yet to release. */
 export function dueMsOf(queue: string, key: string, clocks: JobClocks): number {
   const parts = partsOfToken(tokenOfDueKey(queue, key));
-  return parts === null || isInGroupLane(parts.lane)
+  return parts === null || isInJobGroupLane(parts.lane)
     ? Infinity
     : clocks.logMs + dueInMsOf(parts, clocks);
 }

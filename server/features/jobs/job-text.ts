@@ -54,7 +54,7 @@ export function factsReply(
 }
 
 /** Empty for a job without a group. */
-function groupText({ group, groupMax, waitsInGroup, holdsUp }: JobInfo): string {
+function jobGroupText({ group, groupMax, waitsInGroup, holdsUp }: JobInfo): string {
   if (group === undefined) return "";
   const facts = [
     renderKey(group),
@@ -78,7 +78,7 @@ export const jobFacts = (job: JobInfo) => ({
   waits: waitText(job),
   tries: String(job.attempts),
   priority: job.priority === 0 ? "" : String(job.priority),
-  group: groupText(job),
+  group: jobGroupText(job),
   schedule: job.schedule === undefined ? "" : renderKey(job.schedule.name),
   error: renderLine(job.error ?? ""),
   detail: renderLine(job.errorDetail?.replaceAll("\n", "; ") ?? ""),

@@ -2,7 +2,7 @@
 
 import {
   dueKey,
-  groupLanes,
+  jobGroupLanes,
   isWallLane,
   jobToken,
   partsOfToken,
@@ -33,7 +33,7 @@ export interface QueueLanes {
   readonly lanes: readonly string[];
   readonly hasSchedules: boolean;
   /** Whether jobs wait in the lanes of groups. These lanes are not among `lanes`. */
-  readonly hasGroups: boolean;
+  readonly hasJobGroups: boolean;
   readonly gate: JobGate;
 }
 
@@ -60,7 +60,7 @@ export async function lanesOf(
   return {
     ok: true,
     lanes: lanes.sort(compareLanes),
-    hasGroups: listed.prefixes.includes(dueKey(queue, groupLanes)),
+    hasJobGroups: listed.prefixes.includes(dueKey(queue, jobGroupLanes)),
     hasSchedules: found.includes(scheduleLane),
     gate: gateIn(queue, listed.rows, logMs),
   };

@@ -6,8 +6,8 @@ import {
   dueKey,
   duePrefix,
   failedQueue,
-  groupLanes,
-  isInGroupLane,
+  jobGroupLanes,
+  isInJobGroupLane,
   isWallLane,
   partsOfToken,
   rangesOfLane,
@@ -19,7 +19,7 @@ import {
 import { prefixRange, type KeyRange } from "../../state/commands/key-range.ts";
 import { valueBytesMax } from "../../state/commands/row.ts";
 import type { RateLimit } from "../../state/jobs/job-gate.ts";
-import { groupIn, groupKeyOf, laneOfGroup } from "../../state/jobs/job-groups.ts";
+import { jobGroupIn, jobGroupKeyOf, laneOfJobGroup } from "../../state/jobs/job-groups.ts";
 import { jobStateIn } from "../../state/jobs/job-state.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import { clocksOf, type JobSurroundings } from "../../store/job-surroundings.ts";
@@ -66,20 +66,20 @@ export async function countsOf(access: CountAccess, read?: ReadOptions): Promise
   const survey = await surveyOf(access, read);
   const counts = survey.ok ? await countsIn(access, survey) : survey;
   if (!counts.ok) return counts;
-  const { inGroups: _, ...answer } = counts;
+  const { inJobGroups: _, ...answer } = counts;
   return answer;
 }
 
 async function countsIn(
   { store, queue }: CountAccess,
-  { lanes, hasGroups, clocks }: Survey,
-): Promise<Failure | (Exclude<JobCountAnswer, Failure> & { readonly inGroups: number })> {
-  const waiting = hasGroups
-    ? await store.count({ prefix: dueKey(queue, groupLanes), ...local })
+  { lanes, hasJobGroups, clocks }: Survey,
+): Promise<Failure | (Exclude<JobCountAnswer, Failure> & { readonly inJobGroups: number })> {
+  const waiting = hasJobGroups
+    ? await store.count({ prefix: dueKey(queue, jobGroupLanes), ...local })
     : null;
   if (waiting?.ok === false) return waiting;
-  const inGroups = waiting?.count ?? 0;
-  const counts = { due: inGroups, later: 0, revision: index(0), inGroups };
+  const inJobGroups = waiting?.count ?? 0;
+  const counts = { due: inJobGroups, later: 0, revision: index(0), inJobGroups };
   for (const lane of lanes) {
     const ranges = rangesOfLane(queue, lane, clocks);
     for (const part of ["due", "later"] as const) {
@@ -116,7 +116,7 @@ export async function statusOf(
     paused: survey.gate.isPaused,
     limit: survey.gate.limit,
     concurrency: survey.gate.concurrency ?? undefined,
-    waitingInGroups: counts.inGroups || undefined,
+    waitingInGroups: counts.inJobGroups || undefined,
   };
 }
 
@@ -170,13 +170,15 @@ const pageRowsMax = 1_000;
 /** The ranges that a page may list. The jobs that wait in groups come last. */
 function rangesToList(
   queue: string,
-  { lanes, hasGroups, clocks }: Survey,
+  { lanes, hasJobGroups, clocks }: Survey,
   { state, after }: ListedJobs,
 ): (KeyRange & { readonly after: string | null })[] {
   const from = partsOfToken(after ?? "")?.lane;
   const hasDue = state === "due" || state === "failed";
   const ranges = lanes
-    .filter((lane) => from === undefined || (!isInGroupLane(from) && compareLanes(lane, from) >= 0))
+    .filter(
+      (lane) => from === undefined || (!isInJobGroupLane(from) && compareLanes(lane, from) >= 0),
+    )
     .map((lane) => {
       const { due, later } = rangesOfLane(queue, lane, clocks);
       return {
@@ -185,9 +187,9 @@ function rangesToList(
         end: state === "due" ? due.end : later.end,
       };
     });
-  if (hasGroups && hasDue)
-    ranges.push({ lane: groupLanes, ...prefixRange(dueKey(queue, groupLanes)) });
-  const own = from !== undefined && isInGroupLane(from) ? groupLanes : from;
+  if (hasJobGroups && hasDue)
+    ranges.push({ lane: jobGroupLanes, ...prefixRange(dueKey(queue, jobGroupLanes)) });
+  const own = from !== undefined && isInJobGroupLane(from) ? jobGroupLanes : from;
   return ranges.map(({ lane, ...range }) => ({
     ...range,
     after: after !== undefined && lane === own ? dueKey(queue, after) : null,
@@ -202,11 +204,11 @@ async function withHeldUp(
   const counts = new Map<string, number>();
   const counted = jobs.filter(({ state, waitsInGroup }) => state !== "failed" && !waitsInGroup);
   for (const group of new Set(counted.flatMap((job) => job.group ?? []))) {
-    const lane = laneOfGroup(group);
-    const stored = await node.replica.get(groupKeyOf(queue, lane), local);
+    const lane = laneOfJobGroup(group);
+    const stored = await node.replica.get(jobGroupKeyOf(queue, lane), local);
     if (!stored.ok) return stored;
     // While a released job has not moved, its group waits only for a worker.
-    if (groupIn(stored.row).front !== undefined) continue;
+    if (jobGroupIn(stored.row).front !== undefined) continue;
     const waiting = await store.count({ prefix: dueKey(queue, lane), ...inLoop(counts.size) });
     if (!waiting.ok) return waiting;
     counts.set(group, waiting.count);

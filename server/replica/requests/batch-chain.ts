@@ -42,13 +42,13 @@ export async function writeChain(
   const isApart = options.hasOwnRevisions === true;
   const entries = isApart ? transactions.map((_, at) => at) : entriesOf(transactions);
   const lastIndependent = isApart ? firstFollowed(transactions, returnsValues) : Infinity;
-  const groups: TransactionCommand[][] = [];
+  const parts: TransactionCommand[][] = [];
   for (const [at, entry] of entries.entries()) {
-    (groups[entry] ??= []).push(must(transactions[at], "each transaction has an entry"));
+    (parts[entry] ??= []).push(must(transactions[at], "each transaction has an entry"));
   }
-  const once = groups.length > 1 ? keyedOptions(groups, options, random) : options;
-  const written = await writeLinked(groups, once, (group, { link, once: own, at }) => {
-    const batch = { op: "batch", transactions: group, ...link } as const;
+  const once = parts.length > 1 ? keyedOptions(parts, options, random) : options;
+  const written = await writeLinked(parts, once, (part, { link, once: own, at }) => {
+    const batch = { op: "batch", transactions: part, ...link } as const;
     return write(at > lastIndependent ? { ...batch, failsAfterLarge: true } : batch, own);
   });
   if (!written.ok) return written;
@@ -62,14 +62,14 @@ export async function writeChain(
 
 /** A chain needs an idempotency key, so a request without one gets a random key. */
 function keyedOptions(
-  groups: readonly (readonly TransactionCommand[])[],
+  parts: readonly (readonly TransactionCommand[])[],
   options: OnceOptions,
   random: ChainPort["random"],
 ): OnceOptions {
   const {
     idempotencyKey = shortLifePrefix + textOf(random.bytes(randomKeyBytes)),
     fingerprint = fingerprintOf(
-      encodeBatch({ op: "batch", transactions: groups.flat(), after: null, hasNext: true }),
+      encodeBatch({ op: "batch", transactions: parts.flat(), after: null, hasNext: true }),
     ),
   } = options;
   const isShortLived = options.idempotencyKey === undefined || hasShortLife(options);

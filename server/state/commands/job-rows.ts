@@ -132,10 +132,10 @@ export const priorityMax = 100;
 export const scheduleLane = "_s.";
 
 /** The lanes of all groups begin with it. */
-export const groupLanes = "_g.";
+export const jobGroupLanes = "_g.";
 
 /** Takes a lane or a token. */
-export const isInGroupLane = (token: string): boolean => token.startsWith(groupLanes);
+export const isInJobGroupLane = (token: string): boolean => token.startsWith(jobGroupLanes);
 
 /** Both lanes of a priority begin with it, except for the empty lane. */
 export const rankOf = (priority: number): string =>
@@ -182,7 +182,7 @@ export function partsOfToken(token: string): TokenParts | null {
   // Groups in the expression would take twice as long.
   if (!tokenForm.test(token)) return null;
   const dash = token.indexOf("-");
-  const start = token.startsWith("_") ? token.indexOf(".", isInGroupLane(token) ? 3 : 0) + 1 : 0;
+  const start = token.startsWith("_") ? token.indexOf(".", isInJobGroupLane(token) ? 3 : 0) + 1 : 0;
   const ordinal = dash === start + timeDigits ? 0 : numberAt(token, dash - timeDigits);
   return {
     lane: token.slice(0, start),
@@ -225,7 +225,7 @@ export const nowInLane = (lane: string, { logMs, wallMs }: JobClocks): number =>
 
 /** Negative if the job has been due for some time. A job in the lane of a group has no delay, even if the clock of a node is behind. */
 export const dueInMsOf = ({ lane, dueMs }: TokenParts, clocks: JobClocks): number =>
-  Math.min(dueMs - nowInLane(lane, clocks), isInGroupLane(lane) ? 0 : Infinity);
+  Math.min(dueMs - nowInLane(lane, clocks), isInJobGroupLane(lane) ? 0 : Infinity);
 
 /** The rights on a queue are those on all keys below its name, so every program with them may write this key. */
 export const isOfQueue = (queue: string, key: string): boolean => key.startsWith(`${queue}/`);

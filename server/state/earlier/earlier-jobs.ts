@@ -3,7 +3,7 @@
 import { decodeJson } from "../../base/json.ts";
 import {
   dueKey,
-  isInGroupLane,
+  isInJobGroupLane,
   jobStateBytes,
   valueKeyOfJob,
   type JobState,
@@ -16,7 +16,7 @@ import type { Feature } from "../keys/known-features.ts";
 export function earlierJobRules(newest: JobRules, has: (feature: Feature) => boolean): JobRules {
   let rules = newest;
   if (!has("step-records")) rules = beforeSteps(rules);
-  if (!has("job-groups")) rules = beforeGroups(rules);
+  if (!has("job-groups")) rules = beforeJobGroups(rules);
   if (!has("job-turns")) rules = beforeJobTurns(rules);
   if (!has("job-options")) rules = beforeOptions(rules);
   return rules;
@@ -41,14 +41,14 @@ const withoutSteps = (state: JobState): JobState =>
     : state;
 
 /** A key in the lane of a group is no job, and a take drops the group. */
-const beforeGroups = (later: JobRules): JobRules => ({
+const beforeJobGroups = (later: JobRules): JobRules => ({
   ...later,
-  observersOf: lacking(later, { groups: null }),
-  isIndexed: (parts) => !isInGroupLane(parts.lane) && later.isIndexed(parts),
-  stateToTake: (bytes) => withoutGroup(later.stateToTake(bytes)),
+  observersOf: lacking(later, { jobGroups: null }),
+  isIndexed: (parts) => !isInJobGroupLane(parts.lane) && later.isIndexed(parts),
+  stateToTake: (bytes) => withoutJobGroup(later.stateToTake(bytes)),
 });
 
-const withoutGroup = (state: JobState): JobState =>
+const withoutJobGroup = (state: JobState): JobState =>
   state.group === undefined ? state : { ...state, group: undefined, groupMax: undefined };
 
 /** A key with an ordinal is no job. No id is reused, no concurrency limited, no schedule held, and no lost lease counted. */

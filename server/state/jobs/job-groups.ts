@@ -1,5 +1,5 @@
 /**
- * Lets the groups of a queue take turns, and limits their unfinished jobs.
+ * Lets the job groups of a queue take turns, and limits their unfinished jobs.
  *
  * A new job of a group waits in the lane of that group (`commands/job-rows.ts`), where no take looks. So a take never skips a
  * job, however long a group is. The state machine *releases* the first job of the lane to the end of the empty lane if
@@ -10,7 +10,7 @@
  *     add ──► lane of the group ──release──► due ──► taken ──► finished, failed or cancelled
  *                                            └───── counted ─────┘
  *
- * The hidden row `\0group/QUEUE\0LANE` has a `StoredGroup`, and exists while the group has a job outside its lane. It follows
+ * The hidden row `\0group/QUEUE\0LANE` has a `StoredJobGroup`, and exists while the group has a job outside its lane. It follows
  * from the changes of the states, whichever command makes them. So an import makes it again.
  *
  * By rule 1, one change releases at most one job. That bounds the work of an entry.
@@ -21,8 +21,8 @@ import { decodeJson, isCount } from "../../base/json.ts";
 import type { Index } from "../../raft/entry.ts";
 import {
   dueKey,
-  groupLanes,
-  isInGroupLane,
+  jobGroupLanes,
+  isInJobGroupLane,
   partsOfToken,
   tokenOf,
   tokenOfDueKey,
@@ -35,36 +35,36 @@ import { jobStateIn } from "./job-state.ts";
 import { JobOrdinals } from "./job-ordinals.ts";
 import type { QueuedJob } from "./taken-jobs.ts";
 
-export const groupIndexPrefix = "\0group/";
+export const jobGroupPrefix = "\0group/";
 
-export const groupKeyOf = (queue: string, lane: string): string =>
-  `${groupIndexPrefix}${queue}\0${lane}`;
+export const jobGroupKeyOf = (queue: string, lane: string): string =>
+  `${jobGroupPrefix}${queue}\0${lane}`;
 
-export const rangeOfGroup = (queue: string, lane: string): KeyRange =>
+export const rangeOfJobGroup = (queue: string, lane: string): KeyRange =>
   prefixRange(dueKey(queue, lane));
 
 /** Each move of a job needs the lane of its group several times. */
 const knownLanes = new Map<string, string>();
 const knownLanesMax = 4_096;
-const knownGroupLengthMax = 256;
+const knownNameLengthMax = 256;
 
-export function laneOfGroup(group: string): string {
-  let lane = knownLanes.get(group);
+export function laneOfJobGroup(jobGroup: string): string {
+  let lane = knownLanes.get(jobGroup);
   if (lane !== undefined) return lane;
-  lane = `${groupLanes}${createHash("sha256").update(group).digest("hex").slice(0, 32)}.`;
+  lane = `${jobGroupLanes}${createHash("sha256").update(jobGroup).digest("hex").slice(0, 32)}.`;
   if (knownLanes.size === knownLanesMax) knownLanes.clear();
   // A program may have written any text into a state.
-  if (group.length <= knownGroupLengthMax) knownLanes.set(group, lane);
+  if (jobGroup.length <= knownNameLengthMax) knownLanes.set(jobGroup, lane);
   return lane;
 }
 
 /** The lane of the group in which a job counts. Null for a job without a group, and for a failed job. */
 export function laneOfState(state: Uint8Array): string | null {
-  const { group, failure } = jobStateIn(state);
-  return group === undefined || failure !== undefined ? null : laneOfGroup(group);
+  const { group: jobGroup, failure } = jobStateIn(state);
+  return jobGroup === undefined || failure !== undefined ? null : laneOfJobGroup(jobGroup);
 }
 
-export interface StoredGroup {
+export interface StoredJobGroup {
   /** The number of jobs outside the lane. They are due, are taken, or wait for their next attempt. */
   released: number;
   /** The tokens of the last released job, before and after its release. Missing once that job has moved. */
@@ -74,29 +74,29 @@ export interface StoredGroup {
 }
 
 /** The groups that this process has written, by their bytes. Each job reads its group three times. */
-const writtenGroups = new WeakMap<Uint8Array, Readonly<StoredGroup>>();
+const writtenJobGroups = new WeakMap<Uint8Array, Readonly<StoredJobGroup>>();
 
 /** Reads the hidden row of a group. Without a row, no job is outside the lane, and the search begins at its start. */
-export function groupIn(row: Row | null): Readonly<StoredGroup> {
+export function jobGroupIn(row: Row | null): Readonly<StoredJobGroup> {
   if (row === null) return { released: 0, front: undefined, rest: "" };
-  const written = writtenGroups.get(row.value);
+  const written = writtenJobGroups.get(row.value);
   if (written !== undefined) return written;
-  const { released, front, rest } = (decodeJson(row.value) ?? {}) as Partial<StoredGroup>;
+  const { released, front, rest } = (decodeJson(row.value) ?? {}) as Partial<StoredJobGroup>;
   return { released: isCount(released) ? released : 0, front, rest };
 }
 
 /** The token that a job has now. A release does not outdate the token that its add has returned. */
 export function tokenAfterRelease(rows: RowReader, queue: string, token: string): string {
-  const lane = isInGroupLane(token) ? partsOfToken(token)?.lane : undefined;
+  const lane = isInJobGroupLane(token) ? partsOfToken(token)?.lane : undefined;
   if (lane === undefined) return token;
-  const { front } = groupIn(rows.get(groupKeyOf(queue, lane)));
+  const { front } = jobGroupIn(rows.get(jobGroupKeyOf(queue, lane)));
   return front?.from === token ? front.to : token;
 }
 
 /** Maximum number of keys that one search for the first job of a lane looks at. A program may have put other keys there. */
 const scannedRowsMax = 16;
 
-interface Group extends StoredGroup {
+interface JobGroup extends StoredJobGroup {
   readonly queue: string;
   readonly lane: string;
   /** The keys in the lane begin with it. */
@@ -113,18 +113,18 @@ interface IndexedRows extends Rows {
 
 const encoder = new TextEncoder();
 
-function setRest(group: Group, rest: string | undefined): void {
-  group.isChanged ||= rest !== group.rest;
-  group.rest = rest;
+function setRest(jobGroup: JobGroup, rest: string | undefined): void {
+  jobGroup.isChanged ||= rest !== jobGroup.rest;
+  jobGroup.rest = rest;
 }
 
 /** Keeps the groups during one entry. */
 export class JobGroups {
   readonly #rows: IndexedRows;
   /** By the key of the hidden row. */
-  readonly #groups = new Map<string, Group>();
+  readonly #jobGroups = new Map<string, JobGroup>();
   /** The groups that may have a job to release, in the order of their changes. */
-  readonly #touched = new Set<Group>();
+  readonly #touched = new Set<JobGroup>();
   readonly #ordinals = new JobOrdinals();
 
   constructor(rows: IndexedRows) {
@@ -133,87 +133,91 @@ export class JobGroups {
 
   /** Call it after the state with this key was replaced or removed. `state` is the old state. */
   afterRemoval(job: QueuedJob, key: string, state: Uint8Array): void {
-    if (isInGroupLane(job.lane)) return void this.#touch(job.queue, job.lane);
+    if (isInJobGroupLane(job.lane)) return void this.#touch(job.queue, job.lane);
     const lane = laneOfState(state);
     if (lane === null) return;
-    const group = this.#touch(job.queue, lane);
+    const jobGroup = this.#touch(job.queue, lane);
     // A program may have written the state before the queue had groups.
-    group.released = Math.max(0, group.released - 1);
-    if (group.front?.to === tokenOfDueKey(job.queue, key)) group.front = undefined;
-    group.isChanged = true;
+    jobGroup.released = Math.max(0, jobGroup.released - 1);
+    if (jobGroup.front?.to === tokenOfDueKey(job.queue, key)) jobGroup.front = undefined;
+    jobGroup.isChanged = true;
   }
 
   afterPut(job: QueuedJob, key: string, state: Uint8Array): void {
-    if (isInGroupLane(job.lane)) {
-      const group = this.#touch(job.queue, job.lane);
-      const place = key.slice(group.laneKey.length);
-      if (group.rest === undefined || compareKeys(place, group.rest) < 0) setRest(group, place);
+    if (isInJobGroupLane(job.lane)) {
+      const jobGroup = this.#touch(job.queue, job.lane);
+      const place = key.slice(jobGroup.laneKey.length);
+      if (jobGroup.rest === undefined || compareKeys(place, jobGroup.rest) < 0)
+        setRest(jobGroup, place);
       return;
     }
     const lane = laneOfState(state);
     if (lane === null) return;
-    const group = this.#touch(job.queue, lane);
-    group.released++;
-    group.isChanged = true;
+    const jobGroup = this.#touch(job.queue, lane);
+    jobGroup.released++;
+    jobGroup.isChanged = true;
   }
 
   /** Releases the jobs that the changes since the last call allow, and returns them in their order. */
   release(revision: Index): DueJob[] {
     const jobs: DueJob[] = [];
-    for (const group of this.#touched) {
-      if (group.front !== undefined || group.rest === undefined) continue;
-      const { first, next } = this.#firstIn(group, group.rest);
+    for (const jobGroup of this.#touched) {
+      if (jobGroup.front !== undefined || jobGroup.rest === undefined) continue;
+      const { first, next } = this.#firstIn(jobGroup, jobGroup.rest);
       const isHeld =
-        first !== null && group.released >= (jobStateIn(first.row.value).groupMax ?? Infinity);
-      setRest(group, (isHeld ? first.row.key : next)?.slice(group.laneKey.length));
-      if (first !== null && !isHeld) jobs.push(this.#release(group, first, revision));
+        first !== null && jobGroup.released >= (jobStateIn(first.row.value).groupMax ?? Infinity);
+      setRest(jobGroup, (isHeld ? first.row.key : next)?.slice(jobGroup.laneKey.length));
+      if (first !== null && !isHeld) jobs.push(this.#release(jobGroup, first, revision));
     }
     this.#touched.clear();
     return jobs;
   }
 
-  #release(group: Group, { row, parts: waiting }: DueJob, revision: Index): DueJob {
-    const [rows, { queue }] = [this.#rows, group];
+  #release(jobGroup: JobGroup, { row, parts: waiting }: DueJob, revision: Index): DueJob {
+    const [rows, { queue }] = [this.#rows, jobGroup];
     const job = this.#ordinals.place(rows, { queue, lane: "", dueMs: rows.timeMs, id: waiting.id });
     const front = { from: tokenOfDueKey(queue, row.key), to: tokenOf(job) };
     const moved = { key: dueKey(queue, front.to), value: row.value, contentType: row.contentType };
     rows.remove(row.key, undefined, { queue, ...waiting });
     rows.put(moved, revision, job);
-    group.front = front;
+    jobGroup.front = front;
     return { row: { ...moved, revision, createRevision: revision }, parts: job };
   }
 
   /** Call it after the last change of the command. */
   finish(revision: Index): void {
     this.release(revision);
-    for (const [key, { released, front, rest, isChanged }] of this.#groups) {
+    for (const [key, { released, front, rest, isChanged }] of this.#jobGroups) {
       if (!isChanged) continue;
       if (released === 0) this.#rows.remove(key);
       else {
         const stored = { released, front, rest };
         const value = encoder.encode(JSON.stringify(stored));
-        writtenGroups.set(value, stored);
+        writtenJobGroups.set(value, stored);
         this.#rows.put({ key, value, contentType: null }, revision);
       }
     }
   }
 
-  #touch(queue: string, lane: string): Group {
-    const key = groupKeyOf(queue, lane);
-    let group = this.#groups.get(key);
-    if (group === undefined) {
-      const { released, front, rest } = groupIn(this.#rows.get(key));
+  #touch(queue: string, lane: string): JobGroup {
+    const key = jobGroupKeyOf(queue, lane);
+    let jobGroup = this.#jobGroups.get(key);
+    if (jobGroup === undefined) {
+      const { released, front, rest } = jobGroupIn(this.#rows.get(key));
       const laneKey = dueKey(queue, lane);
-      group = { queue, lane, laneKey, released, front, rest, isChanged: false };
-      this.#groups.set(key, group);
+      jobGroup = { queue, lane, laneKey, released, front, rest, isChanged: false };
+      this.#jobGroups.set(key, jobGroup);
     }
-    this.#touched.add(group);
-    return group;
+    this.#touched.add(jobGroup);
+    return jobGroup;
   }
 
   /** The first job of the lane, and the key after it. */
-  #firstIn({ queue, lane, laneKey }: Group, rest: string): { first: DueJob | null; next?: string } {
-    const range = { start: laneKey + rest, end: rangeOfGroup(queue, lane).end };
+  #firstIn(
+    { queue, lane, laneKey }: JobGroup,
+    rest: string,
+  ): { first: DueJob | null; next?: string } {
+    const range = { start: laneKey + rest, end: rangeOfJobGroup(queue, lane).end };
     let first: DueJob | null = null;
     let count = 0;
     for (const { key } of this.#rows.scan(range, { reverse: false, keysOnly: true })) {

@@ -13,7 +13,7 @@ import type { Index } from "../../raft/entry.ts";
 import {
   dueKey,
   duePrefix,
-  isInGroupLane,
+  isInJobGroupLane,
   jobOfKey,
   ordinalMax,
   type TokenParts,
@@ -21,7 +21,7 @@ import {
 import type { Row, RowRevisions } from "../commands/row.ts";
 import type { DueJob } from "./due-jobs.ts";
 import { HeldSchedules } from "./held-schedules.ts";
-import { groupIndexPrefix, JobGroups } from "./job-groups.ts";
+import { jobGroupPrefix, JobGroups } from "./job-groups.ts";
 import type { JobRules } from "./job-rules.ts";
 import { pageOfKey } from "./step-pages.ts";
 import { LateEnds } from "./late-ends.ts";
@@ -39,7 +39,7 @@ export const isInJobIndex = (key: string): boolean =>
   isHidden(key) &&
   (key.startsWith(jobIndexPrefix) ||
     key.startsWith(takenIndexPrefix) ||
-    key.startsWith(groupIndexPrefix) ||
+    key.startsWith(jobGroupPrefix) ||
     key.startsWith(stepsIndexPrefix));
 
 /** If this is false, `IndexedJobs` only passes on a change of the key. */
@@ -61,7 +61,7 @@ function tokenBytes(key: string, start: number): Uint8Array {
 export interface JobObservers {
   readonly taken: TakenJobs | null;
   readonly held: HeldSchedules | null;
-  readonly groups: JobGroups | null;
+  readonly jobGroups: JobGroups | null;
   readonly steps: StepUpkeep | null;
   readonly lateEnds: LateEnds | null;
 }
@@ -70,7 +70,7 @@ export interface JobObservers {
 export const observersOf = (indexed: IndexedJobs, rows: Rows, rules: JobRules): JobObservers => ({
   taken: new TakenJobs(rows),
   held: new HeldSchedules(indexed),
-  groups: new JobGroups(indexed),
+  jobGroups: new JobGroups(indexed),
   steps: new StepUpkeep(indexed, rules.hasLateChildResults),
   lateEnds: rules.hasLateChildResults ? new LateEnds(indexed) : null,
 });
@@ -98,16 +98,16 @@ export class IndexedJobs extends RowsLayer {
 
   /** The state that is about to be replaced or removed, if groups or steps need it. */
   #oldState(job: QueuedJob | null, key: string): Uint8Array | undefined {
-    const { groups, steps } = this.#observers;
-    if (job === null || (groups ?? steps) === null) return undefined;
+    const { jobGroups, steps } = this.#observers;
+    if (job === null || (jobGroups ?? steps) === null) return undefined;
     return this.#rows.get(key)?.value;
   }
 
   override put(row: NewRow, revision: Index, known?: QueuedJob): RowRevisions | null {
-    const { taken, held, groups, steps, lateEnds } = this.#observers;
+    const { taken, held, jobGroups, steps, lateEnds } = this.#observers;
     const job = this.#jobOf(row.key, known);
     // A lane names its group itself.
-    const old = job && isInGroupLane(job.lane) ? undefined : this.#oldState(job, row.key);
+    const old = job && isInJobGroupLane(job.lane) ? undefined : this.#oldState(job, row.key);
     if (job === null) lateEnds?.beforeChange(row.key);
     const before = this.#rows.put(row, revision);
     if (job === null) {
@@ -118,8 +118,8 @@ export class IndexedJobs extends RowsLayer {
     if (before !== null) taken?.afterRemoval(job);
     taken?.afterPut(job, row, revision);
     held?.afterPut(job);
-    if (old !== undefined) groups?.afterRemoval(job, row.key, old);
-    groups?.afterPut(job, row.key, row.value);
+    if (old !== undefined) jobGroups?.afterRemoval(job, row.key, old);
+    jobGroups?.afterPut(job, row.key, row.value);
     steps?.afterPut(job, row.value);
     const key = indexKeyOf(job.queue, job.id);
     this.#removed?.delete(key);
@@ -129,7 +129,7 @@ export class IndexedJobs extends RowsLayer {
   }
 
   override remove(key: string, why?: "delete" | "expire", known?: QueuedJob): RowRevisions | null {
-    const { taken, held, groups, steps, lateEnds } = this.#observers;
+    const { taken, held, jobGroups, steps, lateEnds } = this.#observers;
     const job = this.#jobOf(key, known);
     if (job !== null) held?.beforeRemoval(job, key);
     else lateEnds?.beforeChange(key, why);
@@ -141,7 +141,7 @@ export class IndexedJobs extends RowsLayer {
       steps?.afterOtherChange(key, -1);
     } else {
       taken?.afterRemoval(job);
-      if (old !== undefined) groups?.afterRemoval(job, key, old);
+      if (old !== undefined) jobGroups?.afterRemoval(job, key, old);
       if (old !== undefined) steps?.afterRemoval(job, old);
       (this.#removed ??= new Set()).add(indexKeyOf(job.queue, job.id));
     }
@@ -154,15 +154,15 @@ export class IndexedJobs extends RowsLayer {
     return hint && this.#rows.get(dueKey(queue, tokenInIndex(hint)));
   }
 
-  releaseGroups(revision: Index): readonly DueJob[] {
-    return this.#observers.groups?.release(revision) ?? [];
+  releaseJobGroups(revision: Index): readonly DueJob[] {
+    return this.#observers.jobGroups?.release(revision) ?? [];
   }
 
   finish(revision: Index): void {
-    const { held, groups, steps, lateEnds } = this.#observers;
+    const { held, jobGroups, steps, lateEnds } = this.#observers;
     lateEnds?.finish(revision);
     steps?.finish(revision);
-    groups?.finish(revision);
+    jobGroups?.finish(revision);
     held?.release(revision);
     for (const key of this.#removed ?? []) this.#rows.remove(key);
   }
@@ -181,8 +181,8 @@ export function removeState(rows: Rows, job: QueuedJob | undefined, key: string)
 }
 
 /** Makes the next jobs of groups due before the end of the entry, and returns them. The trial of a write releases none. */
-export const releaseGroups = (rows: Rows, revision: Index): readonly DueJob[] =>
-  rows instanceof IndexedJobs ? rows.releaseGroups(revision) : [];
+export const releaseJobGroups = (rows: Rows, revision: Index): readonly DueJob[] =>
+  rows instanceof IndexedJobs ? rows.releaseJobGroups(revision) : [];
 
 export const queued = (queue: string, { lane, dueMs, ordinal, id }: TokenParts): QueuedJob => ({
   queue,

@@ -25,7 +25,7 @@ import {
   type NextJobsResult,
 } from "../commands/transaction.ts";
 import { DueJobs, type DueJob } from "./due-jobs.ts";
-import { putState, queued, releaseGroups, removeState } from "./job-index.ts";
+import { putState, queued, releaseJobGroups, removeState } from "./job-index.ts";
 import { JobGate } from "./job-gate.ts";
 import type { JobEntry } from "./job-rules.ts";
 import { isSuspect, isUsedUp, takenState } from "./job-state.ts";
@@ -45,7 +45,7 @@ export function nextJobs(
   const finished = finish.map((token) =>
     rules.finishBeforeTake(rows, { queue, token, result: null }, entry),
   );
-  releaseGroups(rows, revision);
+  releaseJobGroups(rows, revision);
   const { jobs, count, schedules, gate } = choose(rows, operation, entry);
   const taken: string[] = [];
   const usedUp = schedules.map(({ row }) => tokenOfDueKey(queue, row.key));
@@ -53,7 +53,7 @@ export function nextJobs(
   let valueBytes = 0;
   for (let at = 0; at < count; at++) {
     // Each take may release the next job of its group, which has priority 0. So a lone group can fill the whole request.
-    if (!isBeforeReleased(jobs[at])) jobs.splice(at, 0, ...releaseGroups(rows, revision));
+    if (!isBeforeReleased(jobs[at])) jobs.splice(at, 0, ...releaseJobGroups(rows, revision));
     const job = jobs[at];
     if (job === undefined) break;
     const { row, parts } = job;

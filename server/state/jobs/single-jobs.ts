@@ -7,7 +7,7 @@ import { must } from "../../base/assert.ts";
 import {
   dueKey,
   failedQueue,
-  isInGroupLane,
+  isInJobGroupLane,
   jobDoneKey,
   jobResultKey,
   jobValueKey,
@@ -98,7 +98,7 @@ export function finishJob(
 export function cancelJob(rows: Rows, { queue, token }: CancelJobOperation): boolean {
   const id = partsOfToken(token)?.id ?? "";
   // A job that is not in the index has not moved.
-  const indexed = isInGroupLane(token) ? null : rows.get(indexKeyOf(queue, id));
+  const indexed = isInJobGroupLane(token) ? null : rows.get(indexKeyOf(queue, id));
   const current = indexed ? tokenInIndex(indexed) : tokenAfterRelease(rows, queue, token);
   if (rows.remove(dueKey(queue, current)) === null) return false;
   rows.remove(jobValueKey(queue, id));

@@ -12,7 +12,7 @@ import type { AppendStepOperation } from "../commands/transaction.ts";
 import { prefixRange } from "../commands/key-range.ts";
 import type { KeyNeed, PlainNeed, PlannedRow, Stages, StagesNeed } from "./prefetch.ts";
 import { firstKeysIn, type RowReader } from "../rows/rows.ts";
-import { groupKeyOf, laneOfState, rangeOfGroup } from "../jobs/job-groups.ts";
+import { jobGroupKeyOf, laneOfState, rangeOfJobGroup } from "../jobs/job-groups.ts";
 import { indexKeyOf } from "../jobs/job-index.ts";
 import { jobStateIn } from "../jobs/job-state.ts";
 import { pagesMax, rangeOfPages } from "../jobs/step-pages.ts";
@@ -32,10 +32,10 @@ export function needsOfTakenJob(key: string): KeyNeed[] {
 
 /** The rows that release the first `count` jobs of a group. A release also looks at the next job. */
 export const needsOfLane = (queue: string, lane: string, count = 1): PlainNeed[] => [
-  { kind: "key", key: groupKeyOf(queue, lane), use: hiddenRow },
+  { kind: "key", key: jobGroupKeyOf(queue, lane), use: hiddenRow },
   {
     kind: "range",
-    range: rangeOfGroup(queue, lane),
+    range: rangeOfJobGroup(queue, lane),
     limit: count + 1,
     use: "delete",
     related: needsOfTakenJob,
@@ -79,10 +79,10 @@ export function needOfRelatedJobs(
   { count, logMs } = { count: 0, logMs: 0 },
 ): StagesNeed {
   function* stages(rows: RowReader): Stages {
-    const groups = prefixRange(groupKeyOf(queue, ""));
+    const jobGroups = prefixRange(jobGroupKeyOf(queue, ""));
     const { due } = rangesOfLane(queue, "", { logMs, wallMs: 0 });
     const first: PlainNeed[] = [
-      { kind: "range", range: groups, limit: 1, use: "keys" },
+      { kind: "range", range: jobGroups, limit: 1, use: "keys" },
       { kind: "key", key: stepsCountKey(queue), use: "read" },
     ];
     yield count === 0
@@ -90,7 +90,7 @@ export function needOfRelatedJobs(
       : [...first, { kind: "range", range: due, limit: count, use: "read" }];
     const ofSteps = needsOfEndedSteps(rows, queue, tokens);
     if (ofSteps.length > 0) yield ofSteps;
-    if (firstKeysIn(rows, groups, 1).length === 0) return;
+    if (firstKeysIn(rows, jobGroups, 1).length === 0) return;
     const taken = count === 0 ? [] : firstKeysIn(rows, due, count);
     const lanes = new Set<string>();
     for (const key of [...tokens.map((token) => dueKey(queue, token)), ...taken]) {

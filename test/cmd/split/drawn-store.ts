@@ -7,7 +7,7 @@ import { encodeCatalogCommand } from "../../../server/state/catalog/catalog-comm
 import type { PlainCommand } from "../../../server/state/commands/command.ts";
 import { encodeIndexCommand, indexSlices } from "../../../server/state/commands/field-index.ts";
 import {
-  isInGroupLane,
+  isInJobGroupLane,
   jobStateBytes,
   jobToken,
   logLane,
@@ -20,7 +20,7 @@ import {
   type TransactionOperation,
 } from "../../../server/state/commands/transaction.ts";
 import { concurrencyKey, limitKey } from "../../../server/state/jobs/job-gate.ts";
-import { laneOfGroup } from "../../../server/state/jobs/job-groups.ts";
+import { laneOfJobGroup } from "../../../server/state/jobs/job-groups.ts";
 import { lineOf } from "../../../server/state/jobs/step-pages.ts";
 import { partKey } from "../../../server/state/keys/joined-results.ts";
 import { leaseOfKey } from "../../../server/state/rows/hidden-rows.ts";
@@ -169,14 +169,14 @@ export class DrawnStore {
   #writeJob(): void {
     const [random, queue] = [this.#random, this.#random.pick(this.queues)];
     const shard = this.#shardOf(`${queue}/`);
-    const lane = random.pick(["", "", logLane(5), scheduleLane, laneOfGroup("g")]);
+    const lane = random.pick(["", "", logLane(5), scheduleLane, laneOfJobGroup("g")]);
     const token = jobToken(shard.applied.appliedTimeMs, `id${this.#count++}`, lane);
     const state = jobStateBytes({
       attempt: 0,
       keepResultMs: 50_000,
       keepIdMs: 50_000,
       keysIfFailed: [`${queue}/lost`],
-      ...(isInGroupLane(lane) && { group: "g", groupMax: 2 }),
+      ...(isInJobGroupLane(lane) && { group: "g", groupMax: 2 }),
     });
     const value = { value: utf8Bytes(token), contentType: null };
     shard.run(written({ op: "putJob", queue, token, state, ...value }));

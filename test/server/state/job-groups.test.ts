@@ -10,7 +10,7 @@ import * as moves from "../../../server/features/jobs/job-moves.ts";
 import type { Index } from "../../../server/raft/entry.ts";
 import type { Command } from "../../../server/state/commands/command.ts";
 import {
-  isInGroupLane,
+  isInJobGroupLane,
   jobOfKey,
   jobStateBytes,
   jobToken,
@@ -26,7 +26,11 @@ import {
   type TransactionCommandResult,
   type TransactionOperation,
 } from "../../../server/state/commands/transaction.ts";
-import { groupIn, groupKeyOf, laneOfGroup } from "../../../server/state/jobs/job-groups.ts";
+import {
+  jobGroupIn,
+  jobGroupKeyOf,
+  laneOfJobGroup,
+} from "../../../server/state/jobs/job-groups.ts";
 import { jobStateIn, triedState, untriedState } from "../../../server/state/jobs/job-state.ts";
 import { rulesIn } from "../../../server/state/rules.ts";
 import { execute } from "../../../server/state/keys/execute.ts";
@@ -261,10 +265,10 @@ class Story {
   #check(): void {
     for (const [group, line] of this.#lines) {
       const own = this.#queue.jobs().filter(({ state }) => state.group === group);
-      const outside = own.filter(({ lane }) => !isInGroupLane(lane)).length;
-      const row = this.#queue.stored.get(groupKeyOf("q", laneOfGroup(group)));
+      const outside = own.filter(({ lane }) => !isInJobGroupLane(lane)).length;
+      const row = this.#queue.stored.get(jobGroupKeyOf("q", laneOfJobGroup(group)));
       assert.equal(own.map(({ id }) => id).sort(), line.toSorted());
-      assert.is(groupIn(row ?? null).released, outside);
+      assert.is(jobGroupIn(row ?? null).released, outside);
       assert.ok(outside <= (limits[group] ?? Infinity), `${group} exceeds its limit`);
       assert.ok(outside > 0 || own.length === 0, `${group} is stranded`);
     }
@@ -318,7 +322,7 @@ test("without the feature, a group in a state and a key in a lane change what th
   const put = (key: string, value: Uint8Array = new Uint8Array()) =>
     queue.run({ op: "put", key, value, contentType: null });
   const state = jobStateBytes({ attempt: 0, errorDetail: "x", group: "g", groupMax: 1 });
-  const [plain, waiting] = [jobToken(1, "a"), jobToken(1, "b", laneOfGroup("g"))];
+  const [plain, waiting] = [jobToken(1, "a"), jobToken(1, "b", laneOfJobGroup("g"))];
   for (const token of [plain, waiting]) {
     put(jobValueKey("q", idOf(token)));
     put(`q/due/${token}`, state);
