@@ -22,7 +22,7 @@ import { after } from "../values/time.ts";
 import { reasonOf } from "./failure-reason.ts";
 import type { JobBatches, JobPlace } from "./job-batches.ts";
 import { asErrorOfResult, type JobCodecs } from "./job-codecs.ts";
-import { cancelledText, givingBack, JobHold } from "./job-hold.ts";
+import { cancelledText, givingBack, JobCustody } from "./job-custody.ts";
 import type { HeldJob, JobPort } from "./job-port.ts";
 import { JobSteps, type Interruption } from "./job-steps.ts";
 import type { TokenCall } from "./job-token.ts";
@@ -51,7 +51,7 @@ const timedOut = Symbol("timed out");
 export class JobRun {
   readonly #options: JobRunOptions;
   readonly #patience: Patience;
-  readonly #hold: JobHold;
+  readonly #custody: JobCustody;
   readonly #job: Job<unknown>;
   /** Undefined if the handler has no time limit. */
   readonly #timeout: AbortController | undefined;
@@ -68,10 +68,10 @@ export class JobRun {
     this.#options = options;
     this.#patience = patience;
     this.#timeout = timeoutMs === undefined ? undefined : new AbortController();
-    this.#hold = new JobHold(port, held, this.#timeout?.signal);
-    if (held.acceptsLateResult === true) this.#hold.lateResult = new LateResult(port, held);
+    this.#custody = new JobCustody(port, held, this.#timeout?.signal);
+    if (held.acceptsLateResult === true) this.#custody.lateResult = new LateResult(port, held);
     this.#job = new ResumableJob({
-      hold: this.#hold,
+      custody: this.#custody,
       codecs,
       finish: (token) => batches.finish(held, token),
       steps: () => (this.#steps ??= this.#newSteps()),
@@ -79,39 +79,41 @@ export class JobRun {
   }
 
   #newSteps(): JobSteps {
-    const steps = new JobSteps(this.#hold, this.#patience, () => this.#leaveHandler?.(undefined));
+    const steps = new JobSteps(this.#custody, this.#patience, () =>
+      this.#leaveHandler?.(undefined),
+    );
     if (this.#leaveHandler === null) void steps.end(true);
     return steps;
   }
 
   get isOver(): boolean {
-    return this.#hold.isOver;
+    return this.#custody.isOver;
   }
 
   waive(isWaived: boolean): Promise<void> {
-    return this.#hold.waive(isWaived, this.#patience);
+    return this.#custody.waive(isWaived, this.#patience);
   }
 
   /** Gives the job back without using up an attempt. If the handler calls `finish` later, that call fails. */
   abandon(): Promise<void> {
-    const { held } = this.#hold;
+    const { held } = this.#custody;
     this.#cancelTimer?.();
     // The job has run. So if it has failed meanwhile, it is not restored as an unbegun last attempt would be.
     const call: TokenCall = (token) =>
       this.#options.batches.giveBack({ ...held, token, attemptsLeft: undefined });
-    return this.#hold.end(this.#hold.counting(call));
+    return this.#custody.end(this.#custody.counting(call));
   }
 
   /** Never rejects. The request that finishes a job without a result also takes the next job for `place`. */
   async run(place: JobPlace): Promise<void> {
     await this.#attempt(place);
-    await this.#hold.settle(this.#patience);
+    await this.#custody.settle(this.#patience);
     await this.#storeLateResult();
   }
 
   async #attempt(place: JobPlace): Promise<void> {
     const { batches } = this.#options;
-    const hold = this.#hold;
+    const custody = this.#custody;
     try {
       void this.#job.value;
     } catch (error) {
@@ -125,16 +127,16 @@ export class JobRun {
     }
     if (result === timedOut) return this.#endAfterTimeout();
     if (this.#steps?.interruption) return this.#endInterrupted(this.#steps.interruption);
-    const hasResult = result !== undefined && hold.held.wantsResult === true;
+    const hasResult = result !== undefined && custody.held.wantsResult === true;
     this.#lateValue = this.#lateValueOf(result);
-    if (hold.isOver) return;
-    if (hold.cutOff !== null) return this.#endAfterCutOff(hasResult ? result : undefined);
+    if (custody.isOver) return;
+    if (custody.cutOff !== null) return this.#endAfterCutOff(hasResult ? result : undefined);
     if (hasResult) return this.#finishWith(result);
     try {
       // A retry takes no job, because each lost response could leave another job taken.
       await this.#end(
-        (token) => batches.finish(hold.held, token, place),
-        (token) => batches.finish(hold.held, token),
+        (token) => batches.finish(custody.held, token, place),
+        (token) => batches.finish(custody.held, token),
       );
     } catch (error) {
       this.#reportLost(error, notFinished);
@@ -142,16 +144,16 @@ export class JobRun {
   }
 
   async #endInterrupted(interruption: Interruption): Promise<void> {
-    const hold = this.#hold;
+    const custody = this.#custody;
     switch (interruption.kind) {
       case "suspend": {
-        const { port, held } = hold;
+        const { port, held } = custody;
         const suspend: TokenCall = (token) =>
           port.write(jsonPost(`${held.path}/${token}/suspend`, interruption.suspension));
-        return this.#endWithAttempt(hold.counting(suspend), "suspended");
+        return this.#endWithAttempt(custody.counting(suspend), "suspended");
       }
       case "pause":
-        return this.#endWithAttempt(givingBack(hold, { tried: false }), "given back");
+        return this.#endWithAttempt(givingBack(custody, { tried: false }), "given back");
       case "error":
         return this.#endAfter(interruption.error);
       case "fatal":
@@ -161,20 +163,20 @@ export class JobRun {
         return this.#storeRejection("a step was rejected", interruption.error);
       case "lost":
         this.#reportLost(interruption.error, notContinued);
-        return hold.drop();
+        return custody.drop();
       default:
         return interruption satisfies never;
     }
   }
 
   async #endWithAttempt(call: TokenCall, what: string): Promise<void> {
-    if (!this.#hold.isOver)
+    if (!this.#custody.isOver)
       await this.#end(call).catch((lost: unknown) => this.#reportLost(lost, what));
   }
 
   /** Null unless the handler has finished its job without a result, and has then returned one. */
   #lateValueOf(result: unknown): { readonly value: unknown } | null {
-    const { finishWithoutResult: finish, held } = this.#hold;
+    const { finishWithoutResult: finish, held } = this.#custody;
     // The handler `(job) => job.commit(txn)` returns the response of the commit, which is no result.
     const isResult = result !== undefined && result !== finish?.response;
     return isResult && held.wantsResult === true && finish !== null ? { value: result } : null;
@@ -182,7 +184,7 @@ export class JobRun {
 
   async #storeLateResult(): Promise<void> {
     const { codecs, onError } = this.#options;
-    const { lateResult } = this.#hold;
+    const { lateResult } = this.#custody;
     const late = this.#lateValue;
     if (lateResult === null) {
       if (late !== null) onError(new KvError("conflict", tooLateText), this.#job);
@@ -198,28 +200,28 @@ export class JobRun {
   /** The handler has returned although an outage has cut off its own ending. `result` is undefined unless the job keeps it. */
   async #endAfterCutOff(result: unknown): Promise<void> {
     const { port, batches, codecs } = this.#options;
-    const hold = this.#hold;
+    const custody = this.#custody;
     const finish: TokenCall = (token) =>
       result === undefined
-        ? batches.finish(hold.held, token)
-        : committing(hold, port.txn(), { codecs, result })(token);
-    const again = hold.cutOff?.again;
+        ? batches.finish(custody.held, token)
+        : committing(custody, port.txn(), { codecs, result })(token);
+    const again = custody.cutOff?.again;
     try {
-      hold.checkPatience(this.#patience);
-      await (again ? this.#end(again) : hold.end(finish, hold.returning));
+      custody.checkPatience(this.#patience);
+      await (again ? this.#end(again) : custody.end(finish, custody.returning));
     } catch (error) {
       this.#reportLost(error, notFinished);
     }
   }
 
   #end(first: TokenCall, again?: TokenCall): Promise<void> {
-    return this.#hold.end(this.#hold.outlasting(this.#patience, first, again));
+    return this.#custody.end(this.#custody.outlasting(this.#patience, first, again));
   }
 
   async #callHandler(): Promise<unknown> {
     const { handler, port, queue } = this.#options;
     const guard = port.workers?.guard;
-    const { token } = this.#hold.held;
+    const { token } = this.#custody.held;
     // The guard must not watch a handler that will never continue.
     const call = (): Promise<unknown> =>
       new Promise((resolve, reject) => {
@@ -235,18 +237,18 @@ export class JobRun {
         guard ? () => guard.run({ queue, token }, call) : call,
       );
       hasReturned = true;
-      isCutShort = this.#hold.hasShownAbort;
+      isCutShort = this.#custody.hasShownAbort;
     } finally {
       this.#leaveHandler = null;
       if (this.#steps !== null) await this.#steps.end(hasReturned);
     }
     if (this.#steps?.interruption) return undefined;
     // If the handler has not awaited a `commit` that fails, the job must not count as done.
-    if (this.#hold.trying !== null) await this.#hold.trying;
-    if (this.#hold.isOver) return result;
+    if (this.#custody.trying !== null) await this.#custody.trying;
+    if (this.#custody.isOver) return result;
     // An ending that an outage has cut off is repeated.
-    if (isCutShort && this.#hold.cutOff?.again === undefined) throw this.#hold.signal.reason;
-    this.#hold.commits.onReturn();
+    if (isCutShort && this.#custody.cutOff?.again === undefined) throw this.#custody.signal.reason;
+    this.#custody.commits.onReturn();
     return result;
   }
 
@@ -263,10 +265,10 @@ export class JobRun {
     const { timeoutMs, onError } = this.#options;
     const detail = `the handler has not returned within its \`timeout\` of ${timeoutMs} ms`;
     const error = new KvError("timeout", detail);
-    // After the abort, the hold rejects every ending.
-    const returning = this.#hold.isOver ? undefined : this.#giveBack(error);
+    // After the abort, the custody rejects every ending.
+    const returning = this.#custody.isOver ? undefined : this.#giveBack(error);
     this.#timeout?.abort(error);
-    this.#hold.lateResult?.drop();
+    this.#custody.lateResult?.drop();
     onError(error, this.#job);
     await returning;
   }
@@ -274,58 +276,60 @@ export class JobRun {
   async #finishWith(result: unknown): Promise<void> {
     const { port, codecs } = this.#options;
     try {
-      const call = committing(this.#hold, port.txn(), { codecs, result });
-      await this.#hold.tryToEnd(this.#hold.outlasting(this.#patience, call), () => true);
+      const call = committing(this.#custody, port.txn(), { codecs, result });
+      await this.#custody.tryToEnd(this.#custody.outlasting(this.#patience, call), () => true);
     } catch (error) {
-      const isOfResult = KvError.is(error, "bad_request", "too_large") && !this.#hold.isOver;
+      const isOfResult = KvError.is(error, "bad_request", "too_large") && !this.#custody.isOver;
       if (isOfResult) return this.#endAfter(asErrorOfResult(error));
       this.#reportLost(error, notFinished);
-      const isHeld = KvError.is(error) && error.code !== "conflict" && !this.#hold.isOver;
+      const isHeld = KvError.is(error) && error.code !== "conflict" && !this.#custody.isOver;
       if (isHeld && !isOutage(error))
         await this.#storeRejection("the handler has returned, but its result was rejected", error);
-      this.#hold.drop();
+      this.#custody.drop();
     }
   }
 
   /** The job waits as long as a lease lasts, because short pauses would use up its attempts before there is space again. */
   async #storeRejection(what: string, { message }: KvError): Promise<void> {
-    const hold = this.#hold;
+    const custody = this.#custody;
     const reason = reasonOf(`${what}: ${message}`);
     // If this fails too, the job returns after its lease, which `onLost` has reported.
-    await this.#end(givingBack(hold, { delay: `${hold.held.ttlMs}ms`, ...reason })).catch(() => {});
+    await this.#end(givingBack(custody, { delay: `${custody.held.ttlMs}ms`, ...reason })).catch(
+      () => {},
+    );
   }
 
   /** Whether the handler has only obeyed `job.signal` of a cancelled job. */
   #isOfCancellation(error: unknown): boolean {
-    if (!this.#hold.isCancelled) return false;
-    const reason: unknown = this.#hold.signal.reason;
+    if (!this.#custody.isCancelled) return false;
+    const reason: unknown = this.#custody.signal.reason;
     return error === reason || attempt(() => (error as Error).cause)?.value === reason;
   }
 
   /** Reports an error of the attempt, and gives the job back with it. */
   async #endAfter(error: unknown, terms: { readonly retry?: false } = {}): Promise<void> {
     if (!this.#isOfCancellation(error)) this.#options.onError(error, this.#job);
-    if (this.#hold.isOver) return;
+    if (this.#custody.isOver) return;
     await this.#giveBack(error, terms);
   }
 
   async #giveBack(reason: unknown, terms: { readonly retry?: false } = {}): Promise<void> {
-    const send = givingBack(this.#hold, { ...reasonOf(reason), ...terms });
+    const send = givingBack(this.#custody, { ...reasonOf(reason), ...terms });
     try {
-      this.#hold.checkPatience(this.#patience);
+      this.#custody.checkPatience(this.#patience);
       // A call of the handler may still be in flight, so the call is chosen after that call.
-      await this.#end((token) => (this.#hold.cutOff?.again ?? send)(token));
+      await this.#end((token) => (this.#custody.cutOff?.again ?? send)(token));
     } catch (lost) {
       this.#reportLost(lost, "given back");
     }
   }
 
   #reportLost(error: unknown, what: string): void {
-    const { reason } = this.#hold.signal as { readonly reason: unknown };
+    const { reason } = this.#custody.signal as { readonly reason: unknown };
     const isLeaseLost = KvError.is(reason) && reason !== this.#timeout?.signal.reason;
     const explained = (cause: KvError): KvError => {
       const isGone = cause.code === "conflict" && cause.outcome === "not_applied";
-      if (this.#hold.isCancelled || (isGone && this.#hold.hasLease))
+      if (this.#custody.isCancelled || (isGone && this.#custody.hasLease))
         return errorWith(cause, { message: cancelledText });
       const { message } = isLeaseLost ? reason : cause;
       // An earlier try may have ended the job.

@@ -15,7 +15,7 @@ import { attempt } from "../values/attempt.ts";
 import { waitNamesMax, type StepPlace, type StepRecord } from "../wire/step-records.ts";
 import { after } from "../values/time.ts";
 import { warnOnce } from "../values/warning.ts";
-import type { JobHold } from "./job-hold.ts";
+import type { JobCustody } from "./job-custody.ts";
 import { queueOfPath } from "./job-port.ts";
 import type { Patience } from "./outages.ts";
 import { StepStore } from "./step-store.ts";
@@ -54,7 +54,7 @@ export class JobSteps {
   readonly records: StepStore;
   /** Null unless the steps have interrupted the attempt. */
   interruption: Interruption | null = null;
-  readonly #hold: JobHold;
+  readonly #custody: JobCustody;
   readonly #patience: Patience;
   /** Makes the worker stop waiting for the handler. */
   readonly #leaveHandler: () => void;
@@ -72,11 +72,11 @@ export class JobSteps {
   #hasBlocked = false;
   #cancelTimer = (): void => {};
 
-  constructor(hold: JobHold, patience: Patience, leaveHandler: () => void) {
-    this.#hold = hold;
+  constructor(custody: JobCustody, patience: Patience, leaveHandler: () => void) {
+    this.#custody = custody;
     this.#patience = patience;
     this.#leaveHandler = leaveHandler;
-    this.records = new StepStore(hold, patience);
+    this.records = new StepStore(custody, patience);
   }
 
   /** Call it when the handler has settled or was left. Resolves when the running steps are stored. */
@@ -130,7 +130,7 @@ export class JobSteps {
 
   /** Null if a new step may run. */
   #obstacle(name: string): Promise<never> | null {
-    const { isOver, signal } = this.#hold;
+    const { isOver, signal } = this.#custody;
     if (this.#ending !== null || this.interruption !== null) return this.#refuse(name);
     if (this.#failure !== null) return this.#interrupt({ kind: "error", ...this.#failure });
     if (isOver) return this.#interrupt({ kind: "error", error: endedBefore(name) });
@@ -139,7 +139,7 @@ export class JobSteps {
   }
 
   #interruptByAbort(): Promise<never> {
-    const { signal } = this.#hold;
+    const { signal } = this.#custody;
     // The lease is no longer renewed. An attempt that has got further is not to blame for that.
     const isOfLease = this.records.hasStored && !KvError.is(signal.reason, "timeout");
     return this.#interrupt(isOfLease ? { kind: "pause" } : { kind: "error", error: signal.reason });
@@ -147,16 +147,17 @@ export class JobSteps {
 
   /** Resolves to the error of the step, if the handler is to see one. */
   async #run(place: StepPlace, make: RecordMaker): Promise<{ readonly error: unknown } | null> {
-    const txn = this.#hold.port.txn();
+    const txn = this.#custody.port.txn();
     let record: StepRecord;
     try {
       record = { ...place, ...(await make(txn)) };
     } catch (error) {
       return { error };
     }
-    if (this.#hold.isOver) void this.#interrupt({ kind: "error", error: endedBefore(place.name) });
+    if (this.#custody.isOver)
+      void this.#interrupt({ kind: "error", error: endedBefore(place.name) });
     // The step may have returned early because of the signal.
-    else if (place.kind === "step" && this.#hold.hasShownAbort) void this.#interruptByAbort();
+    else if (place.kind === "step" && this.#custody.hasShownAbort) void this.#interruptByAbort();
     else {
       const error = await this.#stored(txn, record);
       if (KvError.is(error, "too_large")) void this.fail(error);
@@ -244,7 +245,7 @@ export class JobSteps {
   #refuse(name: string): Promise<never> {
     const isSuspended = this.interruption?.kind === "suspend";
     if (isSuspended || (this.interruption === null && this.#ending?.hasReturned === true)) {
-      const { port, held } = this.#hold;
+      const { port, held } = this.#custody;
       const queue = queueOfPath(held.path);
       const why = isSuspended
         ? "the job was suspended during work outside a step; put that work into a step"
@@ -267,7 +268,7 @@ export class JobSteps {
     const { resolve } = this.#ending;
     this.#cancelTimer();
     if (this.#busy === 0) resolve();
-    else if (this.#hasBlocked) this.#cancelTimer = after(this.#hold.held.ttlMs, resolve);
+    else if (this.#hasBlocked) this.#cancelTimer = after(this.#custody.held.ttlMs, resolve);
   }
 }
 

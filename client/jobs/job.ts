@@ -15,7 +15,7 @@ import { badArgument, decoded } from "../values/error.ts";
 import type { Duration } from "../values/time.ts";
 import { reasonOf } from "./failure-reason.ts";
 import type { JobCodecs } from "./job-codecs.ts";
-import { explainLoss, givingBack, type JobHold } from "./job-hold.ts";
+import { explainLoss, givingBack, type JobCustody } from "./job-custody.ts";
 import { queueOfPath, type JobOccurrence } from "./job-port.ts";
 import type { TokenCall } from "./job-token.ts";
 
@@ -41,7 +41,7 @@ interface CommitTerms {
 
 /** The call that finishes a job in a transaction. Throws if the result cannot be encoded. */
 export function committing<Done extends CommitVerdict>(
-  { port, held, lateResult }: JobHold,
+  { port, held, lateResult }: JobCustody,
   transaction: PreparableCommit<Done>,
   { codecs, result, signal }: CommitTerms,
 ): TokenCall<Done> {
@@ -69,15 +69,15 @@ export class Job<T = Uint8Array, R = unknown> {
   readonly contentType: string | undefined;
   /** How many times the job was taken, with this one: 1 at first. */
   readonly attempt: number;
-  readonly #hold: JobHold;
+  readonly #custody: JobCustody;
   readonly #codecs: JobCodecs;
   readonly #finish: TokenCall;
 
-  constructor(hold: JobHold, codecs: JobCodecs, finish: TokenCall) {
-    const { attempt, value, contentType } = hold.held;
+  constructor(custody: JobCustody, codecs: JobCodecs, finish: TokenCall) {
+    const { attempt, value, contentType } = custody.held;
     this.contentType = contentType;
     this.attempt = attempt;
-    this.#hold = hold;
+    this.#custody = custody;
     this.#codecs = codecs;
     this.#finish = finish;
     codecs.setValue(this, value, () => this.id);
@@ -85,32 +85,32 @@ export class Job<T = Uint8Array, R = unknown> {
 
   /** The `id` with which the job was added, or the id that the nodes have made. It is the same in all attempts. */
   get id(): string {
-    return this.#hold.held.id;
+    return this.#custody.held.id;
   }
 
   /** The number of attempts after this one: 0 in the last attempt. Undefined if there is no limit. */
   get attemptsLeft(): number | undefined {
-    return this.#hold.attempts.left;
+    return this.#custody.attempts.left;
   }
 
   /** Undefined unless a schedule has added the job. */
   get schedule(): JobOccurrence | undefined {
-    return this.#hold.held.schedule;
+    return this.#custody.held.schedule;
   }
 
   /** Undefined unless the job was added with a `group`. */
   get group(): string | undefined {
-    return this.#hold.held.group;
+    return this.#custody.held.group;
   }
 
   /** Why the job has failed. Undefined unless it was taken from a queue of failed jobs. */
   get error(): string | undefined {
-    return this.#hold.held.error;
+    return this.#custody.held.error;
   }
 
   /** The code, the causes and the first stack frames of `error`. */
   get errorDetail(): string | undefined {
-    return this.#hold.held.errorDetail;
+    return this.#custody.held.errorDetail;
   }
 
   /**
@@ -119,21 +119,21 @@ export class Job<T = Uint8Array, R = unknown> {
    * the attempt fails, unless the handler has called `finish`.
    */
   get signal(): AbortSignal {
-    return this.#hold.showSignal();
+    return this.#custody.showSignal();
   }
 
   /** `finish` or `giveBack` was called, or another call has ended the job or may have. */
   get isOver(): boolean {
-    return this.#hold.isOver;
+    return this.#custody.isOver;
   }
 
   text(): string {
-    return textOf(this.#hold.held.value);
+    return textOf(this.#custody.held.value);
   }
 
   /** The value as JSON. Throws `undecodable` if it is not JSON. */
   json(): unknown {
-    return decoded("job", () => parseJson(strictTextOf(this.#hold.held.value)));
+    return decoded("job", () => parseJson(strictTextOf(this.#custody.held.value)));
   }
 
   /**
@@ -141,15 +141,16 @@ export class Job<T = Uint8Array, R = unknown> {
    * client still has the job.
    */
   async finish(options: FinishOptions<R> = {}): Promise<void> {
-    const { port, held } = this.#hold;
+    const { port, held } = this.#custody;
     const { result } = checkOptions("job.finish", options);
-    if (result === undefined && !this.#hold.isOver)
-      this.#hold.finishWithoutResult = { response: undefined };
+    if (result === undefined && !this.#custody.isOver)
+      this.#custody.finishWithoutResult = { response: undefined };
     const inTransaction = () =>
-      committing(this.#hold, port.txn(), { codecs: this.#codecs, result });
+      committing(this.#custody, port.txn(), { codecs: this.#codecs, result });
     if (result !== undefined && held.wantsResult === true)
-      await this.#hold.tryToEnd(inTransaction());
-    else await this.#hold.end(this.#hold.lateResult === null ? this.#finish : inTransaction());
+      await this.#custody.tryToEnd(inTransaction());
+    else
+      await this.#custody.end(this.#custody.lateResult === null ? this.#finish : inTransaction());
   }
 
   /**
@@ -164,7 +165,7 @@ export class Job<T = Uint8Array, R = unknown> {
     transaction: PreparableCommit<Done>,
     options: FinishOptions<R> & CallOptions = {},
   ): Promise<Done> {
-    const { commits } = this.#hold;
+    const { commits } = this.#custody;
     commits.onCall();
     const { result, signal } = checkOptions("job.commit", options);
     if (
@@ -173,12 +174,13 @@ export class Job<T = Uint8Array, R = unknown> {
       const detail = "`transaction` is not a transaction; use `kv.txn().do(…)` without `commit()`";
       throw badArgument(detail, "transaction", { outcome: "not_applied" });
     }
-    return this.#hold.tryToEnd(
-      committing(this.#hold, transaction, { codecs: this.#codecs, result, signal }),
+    return this.#custody.tryToEnd(
+      committing(this.#custody, transaction, { codecs: this.#codecs, result, signal }),
       (done) => {
         const { succeeded } = done;
         commits.onResponse(done);
-        if (succeeded && result === undefined) this.#hold.finishWithoutResult = { response: done };
+        if (succeeded && result === undefined)
+          this.#custody.finishWithoutResult = { response: done };
         return succeeded;
       },
     );
@@ -194,11 +196,11 @@ export class Job<T = Uint8Array, R = unknown> {
       ...(tried === false && { tried }),
       ...(error !== undefined && reasonOf(error)),
     };
-    return this.#hold.end(givingBack(this.#hold, body));
+    return this.#custody.end(givingBack(this.#custody, body));
   }
 
   /** Makes the job fail now, without its other attempts. `reason` is a text or an error. The nodes keep its first 1 KiB. */
   async fail(reason: unknown = "the worker has called `fail`"): Promise<void> {
-    await this.#hold.tryToEnd(givingBack(this.#hold, { ...reasonOf(reason), retry: false }));
+    await this.#custody.tryToEnd(givingBack(this.#custody, { ...reasonOf(reason), retry: false }));
   }
 }

@@ -10,7 +10,7 @@
  * `keysIfFailed`, or the job to the queue `NAME/failed`.
  *
  *   job.ts              a job that was taken
- *   job-hold.ts         its lease, and the ways to end it
+ *   job-custody.ts      its lease, and the ways to end it
  *   job-token.ts        its token, which each renewal changes
  *   taking.ts           waits for one job, and takes it
  *   next-request.ts     the request that takes jobs, and its retries
@@ -45,7 +45,7 @@ import { millisecondsOf, pauseMsOf, type Duration } from "../values/time.ts";
 import { childQueues } from "./child-jobs.ts";
 import type { JobBatches } from "./job-batches.ts";
 import type { JobCodecs } from "./job-codecs.ts";
-import { JobHold } from "./job-hold.ts";
+import { JobCustody } from "./job-custody.ts";
 import { awaitResult, fetchJob, keepsNoResult, listJobs } from "./job-info.ts";
 import type { JobInfo, JobListOptions, JobResultOptions, ListedJobState } from "./job-info.ts";
 import { idInToken, type JobPort } from "./job-port.ts";
@@ -199,9 +199,9 @@ export class Jobs<T = Uint8Array, R = unknown, Given = GivenValue> {
       signal: signal === undefined ? closing : AbortSignal.any([closing, signal]),
     });
     if (held === undefined) return undefined;
-    const hold = new JobHold(this.#port, held);
+    const custody = new JobCustody(this.#port, held);
     const finish = (token: string) => this.#batches.finish(held, token);
-    return new ResumableJob({ hold, codecs: this.#codecs, finish, steps: null });
+    return new ResumableJob({ custody, codecs: this.#codecs, finish, steps: null });
   }
 
   /**

@@ -12,7 +12,7 @@ const reads: readonly string[] = ["get", "range"];
 export class LastCommit {
   #isEmpty = false;
 
-  /** A commit that rejects has written nothing, unless it has ended the hold on the job. */
+  /** A commit that rejects has written nothing, unless it has ended the custody of the job. */
   onCall(): void {
     this.#isEmpty = true;
   }

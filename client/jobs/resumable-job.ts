@@ -13,7 +13,7 @@ import { attempt } from "../values/attempt.ts";
 import type { Duration } from "../values/time.ts";
 import { awaitChildren, childQueues, newChildren, type ChildOptions } from "./child-jobs.ts";
 import type { JobCodecs } from "./job-codecs.ts";
-import type { JobHold } from "./job-hold.ts";
+import type { JobCustody } from "./job-custody.ts";
 import type { JobSteps } from "./job-steps.ts";
 import type { TokenCall } from "./job-token.ts";
 import { Job } from "./job.ts";
@@ -41,7 +41,7 @@ export interface WaitForOptions {
 }
 
 interface JobParts {
-  readonly hold: JobHold;
+  readonly custody: JobCustody;
   readonly codecs: JobCodecs;
   readonly finish: TokenCall;
   /** Null for a job from `take`. */
@@ -53,7 +53,7 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
   readonly #parts: JobParts;
 
   constructor(parts: JobParts) {
-    super(parts.hold, parts.codecs, parts.finish);
+    super(parts.custody, parts.codecs, parts.finish);
     this.#parts = parts;
   }
 
@@ -125,7 +125,7 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
   ): Promise<PromiseSettledResult<Result>[]> {
     const steps = this.#stepsFor(name);
     const target = childQueues.get(queue);
-    const { port, held } = this.#parts.hold;
+    const { port, held } = this.#parts.custody;
     if (target === undefined || attempt(() => port.txn().and(target.txn())) === null)
       throw badArgument(
         "`queue` is not a queue of the worker's client and keyspace; use its `kv.jobs(name)`",

@@ -11,7 +11,7 @@ import { queryText } from "../requests/request-parts.ts";
 import { isOutage, KvError } from "../values/error.ts";
 import { placeText, type StepPlace, type StepRecord } from "../wire/step-records.ts";
 import { elapsedMs, thisMoment } from "../values/time.ts";
-import type { JobHold } from "./job-hold.ts";
+import type { JobCustody } from "./job-custody.ts";
 import { queueOfPath } from "./job-port.ts";
 import type { TokenCall } from "./job-token.ts";
 import type { Patience } from "./outages.ts";
@@ -21,7 +21,7 @@ const nothing = (): void => {};
 export class StepStore {
   /** Whether this attempt has stored a record. */
   hasStored = false;
-  readonly #hold: JobHold;
+  readonly #custody: JobCustody;
   readonly #patience: Patience;
   readonly #records = new Map<string, StepRecord>();
   /** The number of records that the last read has found. */
@@ -33,8 +33,8 @@ export class StepStore {
   /** Only one request waits for the token, so that many parallel steps hold up no renewal. It never rejects. */
   #sending: Promise<unknown> = Promise.resolve();
 
-  constructor(hold: JobHold, patience: Patience) {
-    this.#hold = hold;
+  constructor(custody: JobCustody, patience: Patience) {
+    this.#custody = custody;
     this.#patience = patience;
   }
 
@@ -69,7 +69,7 @@ export class StepStore {
 
   /** Reads the records that are new. Rejects with `conflict` if the job is lost. */
   read(): Promise<void> {
-    const { port, held } = this.#hold;
+    const { port, held } = this.#custody;
     return this.#send(async (token) => {
       const asked = thisMoment();
       const path = `${held.path}/steps${queryText({ token, after: String(this.#readCount) })}`;
@@ -92,7 +92,7 @@ export class StepStore {
     const commit = transaction[prepareCommit]();
     const { kind, name, value, untilMs, at, total } = record;
     const step = { kind, name, value, untilMs, ...(kind === "children" && { at, total }) };
-    const queue = queueOfPath(this.#hold.held.path);
+    const queue = queueOfPath(this.#custody.held.path);
     const error = await this.#send(async (token) => {
       try {
         const { succeeded } = await commit({}, { op: "putStep", queue, token, ...step });
@@ -117,11 +117,11 @@ export class StepStore {
 
   #noteStored(): void {
     this.hasStored = true;
-    if (this.#restoresAttempts) this.#hold.attempts.restore();
+    if (this.#restoresAttempts) this.#custody.attempts.restore();
   }
 
   #send<T>(call: TokenCall<T>): Promise<T> {
-    const result = this.#sending.then(() => this.#hold.whileHeld(this.#patience, call));
+    const result = this.#sending.then(() => this.#custody.whileHeld(this.#patience, call));
     this.#sending = result.catch(nothing);
     return result;
   }

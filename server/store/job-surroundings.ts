@@ -2,12 +2,12 @@
 
 import type { JobClocks } from "../state/commands/job-rows.ts";
 import { notApplied, type Failure } from "./failure.ts";
-import type { HeldTakes } from "./held-takes.ts";
+import type { WaitingTakes } from "./waiting-takes.ts";
 import type { Store } from "./store.ts";
 
 /** The replica with the queues. Its reads check no rights, so they serve only to read `state/jobs/job-index.ts`. */
 export interface JobReplica extends Pick<Store, "get" | "list"> {
-  readonly heldTakes: HeldTakes;
+  readonly waitingTakes: WaitingTakes;
   /** If the time is not `isRecent`, this node may be behind. */
   readonly logTime: { readonly ms: number; readonly isRecent: boolean };
   /** Whether the feature `late-child-results` is in force. */

@@ -5,7 +5,7 @@
  * versions of HTTP and the relay share it.
  *
  *     read      takes at most the *allowance*. If it needs more, it stops, waits for room and reads again
- *     hold      counts the bytes of a response until its client has them
+ *     charge    counts the bytes of a response until its client has them
  *     collect   counts the parts of a response that is made of several reads
  *     reserve   waits for room for a response that is made of large responses of shards
  *
@@ -91,7 +91,7 @@ export interface RoomWait {
 }
 
 /** The memory of one response. */
-export interface ResponseHold {
+export interface ResponseCharge {
   /** Replaces the number of bytes. The owner must set 0 in the end. */
   set(bytes: number): void;
   /** The client has read a part of the response. */
@@ -249,7 +249,7 @@ export class ResponseBudget {
   // ------------------------------------------------------------------ holding
 
   /** `cutOff` ends the response, so that its client notices. It must not throw. Null if the response cannot be ended. */
-  hold(cutOff: (() => void) | null): ResponseHold {
+  charge(cutOff: (() => void) | null): ResponseCharge {
     const held: Held = { bytes: 0, advancedMs: 0, cutOff };
     return {
       set: (bytes) => this.#resize(held, bytes),

@@ -112,7 +112,7 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "a worker sends the ending of a job for the time of one call",
     aim: "job-endings",
-    file: "client/jobs/job-hold.ts",
+    file: "client/jobs/job-custody.ts",
     find: "await outlastOutages(send, patience)",
     replace: "await send()",
   },

@@ -6,7 +6,7 @@
 import { Buffer } from "node:buffer";
 import { CutOff } from "../../store/failure.ts";
 import { jsonLengthOf, jsonPieces } from "../../store/format/json-pieces.ts";
-import type { ResponseBudget, ResponseHold } from "../../store/response-budget.ts";
+import type { ResponseBudget, ResponseCharge } from "../../store/response-budget.ts";
 
 /** A body whose data is larger than this is sent in pieces. */
 export const wholeBodyBytesMax: number = 512 << 10;
@@ -99,7 +99,7 @@ type Controller = ReadableStreamDefaultController<Uint8Array>;
 
 class PageSource {
   readonly #budget: ResponseBudget;
-  readonly #hold: ResponseHold;
+  readonly #charge: ResponseCharge;
   readonly #nextPage: NextPage | null;
   readonly #ending = new AbortController();
   #controller: Controller | null = null;
@@ -110,7 +110,7 @@ class PageSource {
   constructor(budget: ResponseBudget, first: BodyPage, nextPage: NextPage | null) {
     this.#budget = budget;
     this.#nextPage = nextPage;
-    this.#hold = budget.hold(() => {
+    this.#charge = budget.charge(() => {
       this.cancel();
       this.#controller?.error(new CutOff("the client has stopped reading, and memory is short"));
     });
@@ -123,7 +123,7 @@ class PageSource {
 
   async pull(controller: Controller): Promise<void> {
     const { signal } = this.#ending;
-    this.#hold.advanced();
+    this.#charge.advanced();
     if (this.#turnBytes >= turnBytes) {
       this.#turnBytes = 0;
       await this.#budget.nextTurn();
@@ -153,6 +153,6 @@ class PageSource {
 
   #setPage(page: BodyPage | null): void {
     this.#page = page;
-    this.#hold.set(page?.heldBytes ?? 0);
+    this.#charge.set(page?.heldBytes ?? 0);
   }
 }

@@ -41,7 +41,7 @@ import {
   smallResponseBytesMax,
   tinyResponseBytesMax,
   type ResponseBudget,
-  type ResponseHold,
+  type ResponseCharge,
 } from "../../store/response-budget.ts";
 import { unmapped, type TrustedProxies } from "./trusted-proxies.ts";
 
@@ -153,7 +153,7 @@ export class HttpRequest implements Requester, RestingClient {
   #writer: BodyWriter | null = null;
   #reservedBytes = 0;
   /** Made when the response has to wait for the client. Most responses leave at once. */
-  #hold: ResponseHold | null = null;
+  #charge: ResponseCharge | null = null;
   #isStranger: boolean | null = null;
   /** Sweeps since the phase began, or since the client last read something. */
   #sweeps = 0;
@@ -406,9 +406,10 @@ export class HttpRequest implements Requester, RestingClient {
   }
 
   #holdBytes(bytes: number): void {
-    if (this.#phase !== "sending" || (this.#hold === null && bytes <= tinyResponseBytesMax)) return;
-    this.#hold ??= this.#services.responses.hold(() => this.#cutOff());
-    this.#hold.set(bytes);
+    if (this.#phase !== "sending" || (this.#charge === null && bytes <= tinyResponseBytesMax))
+      return;
+    this.#charge ??= this.#services.responses.charge(() => this.#cutOff());
+    this.#charge.set(bytes);
   }
 
   /** Returns the memory of the body, and the place in the class. */
@@ -451,7 +452,7 @@ export class HttpRequest implements Requester, RestingClient {
 
   #advanced(): void {
     this.#sweeps = 0;
-    this.#hold?.advanced();
+    this.#charge?.advanced();
   }
 
   // ------------------------------------------------------------------ time limits and the end
@@ -466,7 +467,7 @@ export class HttpRequest implements Requester, RestingClient {
       const { waitingBytes } = this.#channel;
       if (isRead || waitingBytes === 0 || waitingBytes < this.#lastWaitingBytes) this.#advanced();
       // HTTP/2 reports no drain after a small write.
-      if (waitingBytes === 0) this.#hold?.set(0);
+      if (waitingBytes === 0) this.#charge?.set(0);
       this.#lastWaitingBytes = waitingBytes;
       if (this.#sweeps > limits.stuckSweeps) this.#cutOff();
     }
@@ -523,7 +524,7 @@ export class HttpRequest implements Requester, RestingClient {
     if (this.#phase === "over") return;
     this.#phase = "over";
     this.#services.openRequests--;
-    this.#hold?.set(0);
+    this.#charge?.set(0);
     try {
       this.#channel.over?.();
       this.#settle(500);

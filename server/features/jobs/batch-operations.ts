@@ -29,7 +29,7 @@ import { jobsOf } from "./job-queues.ts";
 const { jobBatchMax, jobBatchBytesMax } = defaultLimits;
 
 /** A frozen worker may get a job until its request ends, and the job then waits for its lease. */
-const heldMsMax = 250;
+const takeWaitMsMax = 250;
 
 const tooMany = { 413: `There are more than ${jobBatchMax} jobs.` };
 
@@ -146,9 +146,9 @@ const exchangeHeaders = {
   "KV-Wait": documented(
     timeField((text) => {
       const ms = parseDuration(text);
-      return ms !== null && ms <= heldMsMax ? ms : null;
-    }, `a time with its unit, above 0 and at most ${heldMsMax}ms`),
-    `Maximum time to wait for a job, at most ${heldMsMax}ms. Not with \`finish\`.`,
+      return ms !== null && ms <= takeWaitMsMax ? ms : null;
+    }, `a time with its unit, above 0 and at most ${takeWaitMsMax}ms`),
+    `Maximum time to wait for a job, at most ${takeWaitMsMax}ms. Not with \`finish\`.`,
   ),
 };
 
@@ -218,7 +218,7 @@ const exchangeJobs = operation({
     };
     const queues = jobsOf(call);
     const done = await (wait.value !== null
-      ? queues.takeHeld(asked, wait.value, call.once)
+      ? queues.takeWaiting(asked, wait.value, call.once)
       : queues.exchange.run(asked, call.once));
     if (!done.ok) return done;
     const answer = exchanged.make({ ...done, jobs: done.jobs.map(takenJobJson) });

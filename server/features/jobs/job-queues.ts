@@ -182,26 +182,27 @@ export class JobQueues {
   }
 
   /**
-   * Takes jobs as `exchange` does, but holds the request until a job is due or on its way (`store/held-takes.ts`). If none comes,
+   * Takes jobs as `exchange` does, but waits until a job is due or on its way (`store/waiting-takes.ts`). If none comes,
    * nothing is written. `waited` says that the queue had no job to take at first.
    */
-  async takeHeld(
+  async takeWaiting(
     asked: AskedJobs,
     waitMs: number,
     once: JobWrite,
   ): Promise<Exchanged & { readonly waited?: boolean | undefined }> {
     const { queue, gone } = asked;
-    const held = this.#node.replica.heldTakes.hold(queue, waitMs);
+    const waiting = this.#node.replica.waitingTakes.add(queue, waitMs);
     let waited = false;
     const onNone = (): void => void (waited = true);
     // The search notices the jobs of other nodes, delays, open gates and the end of a token.
     const search = (ms: number, until: AbortSignal) =>
       this.awaitDue(queue, { waitMs: ms, gone: until, onNone });
-    const leave = (): void => held?.end(false);
+    const leave = (): void => waiting?.end(false);
     gone.addEventListener("abort", leave);
     if (gone.aborted) leave();
     try {
-      let found = held !== null && (await Promise.race([held.ended, search(waitMs, held.signal)]));
+      let found =
+        waiting !== null && (await Promise.race([waiting.ended, search(waitMs, waiting.signal)]));
       leave();
       // An empty response must not pass over a job that is due.
       if (found === false && !waited && !gone.aborted) found = await search(0, gone);

@@ -13,8 +13,8 @@
  * A schedule that may add no job moves too, so that it keeps no taker busy and hides no other schedule:
  *
  * - If its last occurrence awaits its first attempt, that job stands for the due occurrence, unless the schedule has `catchUp`.
- * - Without `overlap`, it is held while its last occurrence is in the queue (`state/jobs/held-schedules.ts`).
- * - If there is no space for the job, it is held for `noSpaceMs`, or until its last occurrence ends.
+ * - Without `overlap`, it is dormant while its last occurrence is in the queue (`state/jobs/dormant-schedules.ts`).
+ * - If there is no space for the job, it is dormant for `noSpaceMs`, or until its last occurrence ends.
  */
 
 import * as v from "valibot";
@@ -43,7 +43,7 @@ import {
   progressIn,
   scheduleIdOf,
   type ScheduleProgress,
-} from "../../state/jobs/held-schedules.ts";
+} from "../../state/jobs/dormant-schedules.ts";
 import { hasBegun, jobStateIn } from "../../state/jobs/job-state.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { countField } from "../../store/field.ts";
@@ -147,15 +147,15 @@ const stateAt = (
   contentType: "application/json",
 });
 
-/** Stores the state of a schedule. With `heldUntilMs`, the schedule is not due before that wall time, unless it is released. */
+/** Stores the state of a schedule. With `dormantUntilMs`, the schedule is not due before that wall time, unless it is released. */
 function stateOf(
   queue: string,
   schedule: StoredSchedule,
-  heldUntilMs?: number,
+  dormantUntilMs?: number,
 ): TransactionOperation {
   const { name, nextMs } = schedule;
-  const state = stateBytesOf(schedule, heldUntilMs === undefined ? undefined : nextMs);
-  return stateAt(queue, scheduleIdOf(name), heldUntilMs ?? nextMs, state);
+  const state = stateBytesOf(schedule, dormantUntilMs === undefined ? undefined : nextMs);
+  return stateAt(queue, scheduleIdOf(name), dormantUntilMs ?? nextMs, state);
 }
 
 /** `state` is null unless the last occurrence is in the queue. */
@@ -354,7 +354,7 @@ function nextMsOf({ timing }: Schedule, stored: StoredSchedule | null, wallMs: n
   return isEqual ? stored.nextMs : (occurrenceAfter(timing, wallMs) ?? wallMs);
 }
 
-/** One page, by the time of the next occurrence, with held schedules last. `after` and `next` are tokens. */
+/** One page, by the time of the next occurrence, with dormant schedules last. `after` and `next` are tokens. */
 export async function listSchedules(
   { store, queue }: QueueAccess,
   after: string | undefined,

@@ -6,7 +6,7 @@ import { isCutOff, staleFailure, type Failure } from "../../store/failure.ts";
 import {
   smallResponseBytesMax,
   type ResponseBudget,
-  type ResponseHold,
+  type ResponseCharge,
 } from "../../store/response-budget.ts";
 import type { WatchEvent } from "../../store/watching.ts";
 
@@ -48,7 +48,7 @@ export class ShardChanges {
   #rest = "";
   #events: ShardEvent[] = [];
   /** Counts `#rest` and `#events`. */
-  readonly #hold: ResponseHold;
+  readonly #charge: ResponseCharge;
   /** Ends the reservation for the line in `#rest`. Null if there is no reservation. */
   #release: (() => void) | null = null;
   #isClosed = false;
@@ -56,7 +56,7 @@ export class ShardChanges {
   constructor(body: ReadableStream<Uint8Array>, options: ShardChangesOptions) {
     this.#reader = body.getReader();
     this.#options = options;
-    this.#hold = options.responses.hold(options.cutOff);
+    this.#charge = options.responses.charge(options.cutOff);
   }
 
   get first(): ShardEvent | undefined {
@@ -110,14 +110,14 @@ export class ShardChanges {
 
   #count(): void {
     const length = this.#events.reduce((sum, { line }) => sum + line.length, this.#rest.length);
-    this.#hold.set(this.#isClosed ? 0 : length);
+    this.#charge.set(this.#isClosed ? 0 : length);
   }
 
   /** Returns the events up to the last complete revision, or all if none is complete. */
   take(): ShardEvent[] {
     const count = this.#events.findLastIndex(({ isWhole }) => isWhole) + 1;
     const taken = this.#events.splice(0, count === 0 ? Infinity : count);
-    this.#hold.advanced();
+    this.#charge.advanced();
     this.#count();
     return taken;
   }

@@ -92,7 +92,7 @@ export class RelayCall extends RelayExchange {
     const body = new CollectedBody(head.bodyBytes);
     if (body.add(head.data) === "invalid") return this.abort();
     const begin = (): void => {
-      this.hold.set(head.bodyBytes);
+      this.charge.set(head.bodyBytes);
       this.grant(this.session.line.limits.windowBytes);
     };
     const permit = { bytes: head.bodyBytes, begin };
@@ -110,7 +110,7 @@ export class RelayCall extends RelayExchange {
           this.#stream = controller;
         },
         pull: (controller) => {
-          this.hold.advanced();
+          this.charge.advanced();
           this.grant(controller.desiredSize ?? 0);
           this.#holdQueue();
         },
@@ -134,14 +134,14 @@ export class RelayCall extends RelayExchange {
   #holdQueue(): void {
     if (this.#stream === null) return;
     const queuedBytes = this.session.line.limits.windowBytes - (this.#stream.desiredSize ?? 0);
-    this.hold.set(queuedBytes);
+    this.charge.set(queuedBytes);
     if (this.#isStreamComplete && queuedBytes === 0) this.#dropStream()?.close();
   }
 
   #dropStream(): ReadableStreamDefaultController<Uint8Array> | null {
     const stream = this.#stream;
     this.#stream = null;
-    this.hold.set(0);
+    this.charge.set(0);
     return stream;
   }
 
@@ -153,7 +153,7 @@ export class RelayCall extends RelayExchange {
   #takeCollected({ head, body }: Collecting, data: Uint8Array): void {
     const whole = body.add(data);
     if (whole === "invalid") return this.abort();
-    this.hold.advanced();
+    this.charge.advanced();
     if (whole === "more") return this.grant(this.session.line.limits.windowBytes);
     this.#answer(head, whole);
     this.#finish();
@@ -177,7 +177,7 @@ export class RelayCall extends RelayExchange {
     const { order, answers, ended } = this.#options;
     order.signal.removeEventListener("abort", this.#onAbort);
     if (this.#collecting !== null) {
-      this.hold.set(0);
+      this.charge.set(0);
       answers.remove(this.#collecting.permit);
     }
     this.#collecting = null;

@@ -6,7 +6,7 @@
  */
 
 import type { ExchangeProgress, RelayContent, RelayPart } from "../../protocol/relay-message.ts";
-import type { ResponseHold } from "../../store/response-budget.ts";
+import type { ResponseCharge } from "../../store/response-budget.ts";
 import type { RelaySession } from "./session.ts";
 
 export const noBodyBytes: Uint8Array = new Uint8Array(0);
@@ -14,7 +14,7 @@ export const noBodyBytes: Uint8Array = new Uint8Array(0);
 export abstract class RelayExchange {
   readonly id: number;
   /** The bytes of the response that are on this side. */
-  protected readonly hold: ResponseHold;
+  protected readonly charge: ResponseCharge;
   protected readonly session: RelaySession<RelayExchange>;
   #isOver = false;
   /** Ticks since the last sign that the other side goes on, and that no message of it is missing. */
@@ -43,7 +43,7 @@ export abstract class RelayExchange {
   constructor(session: RelaySession<RelayExchange>, id: number) {
     this.session = session;
     this.id = id;
-    this.hold = session.line.responses.hold(() => this.cutOff());
+    this.charge = session.line.responses.charge(() => this.cutOff());
   }
 
   /** Gets the next bytes of the other body after its head. No bytes end a stream. */
@@ -185,7 +185,7 @@ export abstract class RelayExchange {
     if (sent <= this.#receivedMessages) this.#quietTicks = 0;
     if (credit <= this.#credit) return;
     this.#credit = credit;
-    this.hold.advanced();
+    this.charge.advanced();
     this.pump();
   }
 

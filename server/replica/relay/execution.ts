@@ -108,7 +108,7 @@ export class RelayExecution extends RelayExchange {
     // The caller would close the connection, with the messages of all groups.
     assert(Number.isInteger(status) && status >= 200 && status <= 599, "an answer has a status");
     const bytes = body === null || isStream ? noBodyBytes : body;
-    this.hold.set(bytes.byteLength);
+    this.charge.set(bytes.byteLength);
     this.writeHead(bytes, (data) => ({
       kind: "answer",
       session: this.session.id,
@@ -122,7 +122,7 @@ export class RelayExecution extends RelayExchange {
   }
 
   protected drained(): void {
-    this.hold.set(0);
+    this.charge.set(0);
     if (this.#source === null) this.#finish();
     else this.#readNext(this.#source).catch((error: unknown) => this.#failed(error));
   }
@@ -132,7 +132,7 @@ export class RelayExecution extends RelayExchange {
     if (this.isOver) return;
     if (next.done) this.#source = null;
     else if (next.value.byteLength === 0) return this.drained();
-    this.hold.set(next.value?.byteLength ?? 0);
+    this.charge.set(next.value?.byteLength ?? 0);
     this.write(next.value ?? noBodyBytes);
   }
 
@@ -154,7 +154,7 @@ export class RelayExecution extends RelayExchange {
   #finish(): boolean {
     if (!this.end()) return false;
     this.#options.load.add(this.#head.group, -1, -this.#bytes);
-    this.hold.set(0);
+    this.charge.set(0);
     return true;
   }
 }

@@ -51,10 +51,10 @@ const beforeJobGroups = (later: JobRules): JobRules => ({
 const withoutJobGroup = (state: JobState): JobState =>
   state.group === undefined ? state : { ...state, group: undefined, groupMax: undefined };
 
-/** A key with an ordinal is no job. No id is reused, no concurrency limited, no schedule held, and no lost lease counted. */
+/** A key with an ordinal is no job. No id is reused, no concurrency limited, no schedule dormant, and no lost lease counted. */
 const beforeJobTurns = (later: JobRules): JobRules => ({
   ...later,
-  observersOf: lacking(later, { taken: null, held: null }),
+  observersOf: lacking(later, { taken: null, dormant: null }),
   isIndexed: (parts) => parts.ordinal === 0 && later.isIndexed(parts),
   finishesFirst: false,
   tokenToAdd: (_, { token }) => token,

@@ -20,7 +20,7 @@ import {
 } from "../commands/job-rows.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
 import type { DueJob } from "./due-jobs.ts";
-import { HeldSchedules } from "./held-schedules.ts";
+import { DormantSchedules } from "./dormant-schedules.ts";
 import { jobGroupPrefix, JobGroups } from "./job-groups.ts";
 import type { JobRules } from "./job-rules.ts";
 import { pageOfKey } from "./step-pages.ts";
@@ -60,7 +60,7 @@ function tokenBytes(key: string, start: number): Uint8Array {
 /** The parts that follow the changes of jobs during one entry. A part is null if the rules of the entry lack it. */
 export interface JobObservers {
   readonly taken: TakenJobs | null;
-  readonly held: HeldSchedules | null;
+  readonly dormant: DormantSchedules | null;
   readonly jobGroups: JobGroups | null;
   readonly steps: StepUpkeep | null;
   readonly lateEnds: LateEnds | null;
@@ -69,7 +69,7 @@ export interface JobObservers {
 /** `rows` are the rows below `indexed`. */
 export const observersOf = (indexed: IndexedJobs, rows: Rows, rules: JobRules): JobObservers => ({
   taken: new TakenJobs(rows),
-  held: new HeldSchedules(indexed),
+  dormant: new DormantSchedules(indexed),
   jobGroups: new JobGroups(indexed),
   steps: new StepUpkeep(indexed, rules.hasLateChildResults),
   lateEnds: rules.hasLateChildResults ? new LateEnds(indexed) : null,
@@ -104,7 +104,7 @@ export class IndexedJobs extends RowsLayer {
   }
 
   override put(row: NewRow, revision: Index, known?: QueuedJob): RowRevisions | null {
-    const { taken, held, jobGroups, steps, lateEnds } = this.#observers;
+    const { taken, dormant, jobGroups, steps, lateEnds } = this.#observers;
     const job = this.#jobOf(row.key, known);
     // A lane names its group itself.
     const old = job && isInJobGroupLane(job.lane) ? undefined : this.#oldState(job, row.key);
@@ -117,7 +117,7 @@ export class IndexedJobs extends RowsLayer {
     }
     if (before !== null) taken?.afterRemoval(job);
     taken?.afterPut(job, row, revision);
-    held?.afterPut(job);
+    dormant?.afterPut(job);
     if (old !== undefined) jobGroups?.afterRemoval(job, row.key, old);
     jobGroups?.afterPut(job, row.key, row.value);
     steps?.afterPut(job, row.value);
@@ -129,9 +129,9 @@ export class IndexedJobs extends RowsLayer {
   }
 
   override remove(key: string, why?: "delete" | "expire", known?: QueuedJob): RowRevisions | null {
-    const { taken, held, jobGroups, steps, lateEnds } = this.#observers;
+    const { taken, dormant, jobGroups, steps, lateEnds } = this.#observers;
     const job = this.#jobOf(key, known);
-    if (job !== null) held?.beforeRemoval(job, key);
+    if (job !== null) dormant?.beforeRemoval(job, key);
     else lateEnds?.beforeChange(key, why);
     const old = this.#oldState(job, key);
     const before = this.#rows.remove(key, why);
@@ -159,11 +159,11 @@ export class IndexedJobs extends RowsLayer {
   }
 
   finish(revision: Index): void {
-    const { held, jobGroups, steps, lateEnds } = this.#observers;
+    const { dormant, jobGroups, steps, lateEnds } = this.#observers;
     lateEnds?.finish(revision);
     steps?.finish(revision);
     jobGroups?.finish(revision);
-    held?.release(revision);
+    dormant?.release(revision);
     for (const key of this.#removed ?? []) this.#rows.remove(key);
   }
 }

@@ -19,7 +19,7 @@ import {
   type TransactionOperation,
 } from "../commands/transaction.ts";
 import { executePlain } from "./execute.ts";
-import { addsSoleOccurrence } from "../jobs/held-schedules.ts";
+import { addsSoleOccurrence } from "../jobs/dormant-schedules.ts";
 import { isGateKey } from "../jobs/job-gate.ts";
 import { findRequest } from "./joined-results.ts";
 import type { Rules } from "./newest-rules.ts";

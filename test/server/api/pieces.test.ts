@@ -72,7 +72,7 @@ test("a stream holds its data until it is read, cancelled or cut off", async () 
   await open().cancel();
   assert.is(responses.bytes, 0);
   const unread = open();
-  responses.hold(null).set(defaultLimits.responseBytesMax / 2);
+  responses.charge(null).set(defaultLimits.responseBytesMax / 2);
   responses.whenRoom(() => {});
   time.run(defaultLimits.responseStallMs + 1_000);
   assert.is(responses.bytes, defaultLimits.responseBytesMax / 2);

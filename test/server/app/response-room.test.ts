@@ -44,18 +44,18 @@ async function fullNode() {
   for (const [key, bytes] of Object.entries(sizes)) {
     await untilSettled(nodes, store.put(key, new Uint8Array(bytes)));
   }
-  const hold = store.responses.hold(null);
-  hold.set(defaultLimits.responseBytesMax / 2);
-  return { nodes, store, hold };
+  const charge = store.responses.charge(null);
+  charge.set(defaultLimits.responseBytesMax / 2);
+  return { nodes, store, charge };
 }
 
 for (const [name, request] of Object.entries(requests)) {
   test(`${name}: a large response waits for room, and small responses pass`, async () => {
-    const { nodes, store, hold } = await fullNode();
+    const { nodes, store, charge } = await fullNode();
     const waiting = [1, 2, 3].map(() => request(store, "large/"));
     assert.ok((await untilSettled(nodes, request(store, "small/"))).ok);
     assert.is(store.responses.waitingCount, 3);
-    hold.set(0);
+    charge.set(0);
     for (const answer of await untilSettled(nodes, Promise.all(waiting))) {
       const lengths: number[] = [];
       JSON.stringify(answer, (_, value: unknown) =>

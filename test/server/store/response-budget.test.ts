@@ -29,7 +29,7 @@ function scene() {
       { heldBytes },
     );
   const hold = (name: string, bytes: number) => {
-    const held = budget.hold(() => cutOff.push(name));
+    const held = budget.charge(() => cutOff.push(name));
     held.set(bytes);
     return held;
   };

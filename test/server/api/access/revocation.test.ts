@@ -270,14 +270,14 @@ for (const [event, expected] of [
     const client = new AbortController();
     const asked = { queue: "mail", finish: [], count: 1, leaseMs: 1_000, gone: client.signal };
     // The route allows a shorter time, which would end the wait too.
-    const held = new JobQueues(admitted.port.store, node).takeHeld(asked, 60_000, {});
+    const held = new JobQueues(admitted.port.store, node).takeWaiting(asked, 60_000, {});
     await settled(Promise.resolve());
-    assert.is(store.heldTakes.count, 1);
+    assert.is(store.waitingTakes.count, 1);
     if (event === "its client disconnects") client.abort();
     else if (event === "its token is revoked") void store.tokens.revoke(id);
     else void store.transferLeadership(nodeId((leader % 3) + 1));
     await settled(Promise.resolve());
-    assert.is(store.heldTakes.count, 0);
+    assert.is(store.waitingTakes.count, 0);
     const answer = await held;
     assert.is(answer.ok ? answer.jobs.length : answer.code, expected);
   });

@@ -76,14 +76,14 @@ for (const [place, watchChangesMax] of [
     scene.put("big/1", large(1));
     scene.put("small/1", "1");
     scene.put("last", "");
-    const hold = responses.hold(null);
-    hold.set(defaultLimits.responseBytesMax / 2);
+    const charge = responses.charge(null);
+    charge.set(defaultLimits.responseBytesMax / 2);
     const watcher = watch("big/", start);
     const events = take(watcher);
     assert.is(changesIn(take(watch("small/", start))).length, 1);
     watcher.progress();
     assert.equal(events, [{ type: "progress", revision: start }]);
-    hold.set(0);
+    charge.set(0);
     time.run(0);
     assert.equal(
       changesIn(events).map(({ row }) => valueText(row)),

@@ -61,7 +61,7 @@ test("without a job, the request ends after its time and writes nothing", async 
   const held = await hold(scene, { "idempotency-key": "k" });
   assert.is(await gotOf(scene, held, 200), null);
   assert.equal(await gotOf(scene, held, 50), []);
-  assert.equal([scene.store.writes, scene.store.heldTakes.count], [0, 0]);
+  assert.equal([scene.store.writes, scene.store.waitingTakes.count], [0, 0]);
 });
 
 test("a retry that waits gets the job of its first try", async () => {
@@ -80,7 +80,7 @@ test("a delayed job ends the wait when it is due", async () => {
   assert.equal(await gotOf(scene, held, 50), ["later"]);
 });
 
-test("a held request gets the job with the highest priority", async () => {
+test("a waiting request gets the job with the highest priority", async () => {
   const scene = new JobScene();
   const held = await hold(scene);
   await scene.ok("POST", "mail/add", { jobs: [{ value: "low" }, { value: "high", priority: 5 }] });
@@ -92,7 +92,7 @@ for (const [gate, body] of [
   ["limit", { max: 1, per: "1h" }],
   ["concurrency", { max: 1 }],
 ] as const) {
-  test(`a held request obeys the ${gate} of its queue`, async () => {
+  test(`a waiting request obeys the ${gate} of its queue`, async () => {
     const scene = new JobScene();
     await scene.ok(body ? "PUT" : "POST", `mail/${gate}`, body);
     await scene.add("mail", "one");
@@ -106,7 +106,7 @@ for (const [gate, body] of [
 test("beyond the limit, a request is not held, and writes only if a job is due", async () => {
   const scene = new JobScene();
   for (let count = 0; count < defaultLimits.heldTakesMax; count++)
-    scene.store.heldTakes.hold("other", 250);
+    scene.store.waitingTakes.add("other", 250);
   assert.equal([await gotOf(scene, await hold(scene)), scene.store.writes], [[], 0]);
   await scene.add("mail", "one");
   assert.equal(await gotOf(scene, await hold(scene)), ["one"]);

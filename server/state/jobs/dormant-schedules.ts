@@ -1,8 +1,8 @@
 /**
- * A *held* schedule waits until its last occurrence has left the queue, or until there is space. Its key has a later time than
+ * A *dormant* schedule waits until its last occurrence has left the queue, or until there is space. Its key has a later time than
  * its next occurrence. So it is not due, and costs exchanges and waiting workers nothing.
  *
- * A node holds a schedule (`server/features/jobs/schedules.ts`). The state machine releases it in the entry that removes the
+ * A node makes a schedule dormant (`server/features/jobs/schedules.ts`). The state machine releases it in the entry that removes the
  * last occurrence, whichever command that is.
  */
 
@@ -31,7 +31,7 @@ export const scheduleIdOf = (name: string): string =>
 export interface ScheduleProgress {
   /** The id in the keys of the last occurrence. A stored schedule may lack it. */
   readonly lastId?: string | undefined;
-  /** The wall time of the next occurrence, if the schedule is or was held. */
+  /** The wall time of the next occurrence, if the schedule is or was dormant. */
   readonly heldMs?: number | undefined;
 }
 
@@ -59,7 +59,7 @@ export function addsSoleOccurrence(
 type IndexedRows = Rows & { stateOf(queue: string, id: string): Row | null };
 
 /** Collects the schedules that one entry may release. */
-export class HeldSchedules {
+export class DormantSchedules {
   readonly #rows: IndexedRows;
   readonly #touched: Pick<QueuedJob, "queue" | "id">[] = [];
 

@@ -106,7 +106,7 @@ test("an occurrence whose id is taken does not hold its schedule", async () => {
   assert.equal((await scene.drain("q")).map(secondOf), [2]);
 });
 
-test("many held schedules hide no other schedule", async () => {
+test("many dormant schedules hide no other schedule", async () => {
   const scene = new JobScene();
   for (let at = 0; at < 40; at++) await declare(scene, { overlap: false }, `s${at}`);
   await declare(scene, { every: "5s" }, "other");

@@ -1,5 +1,5 @@
 /**
- * The requests that a node holds, because their workers wait for a job. Nothing here is replicated: it only decides when a
+ * The takes that wait in a node until their queue has a job. Nothing here is replicated: it only decides when a
  * take is proposed.
  *
  * A take that is proposed right behind an add shares its replication, and gets its job. So each new job ends the wait of the
@@ -14,7 +14,7 @@ interface Timers {
   soon(run: () => void): void;
 }
 
-export interface HeldTake {
+export interface WaitingTake {
   /** Resolves to whether a job is on its way. */
   readonly ended: Promise<boolean>;
   /** Aborts after the end, once the replica has sent its entries. An abort is slow, and then overlaps with their sync. */
@@ -23,11 +23,11 @@ export interface HeldTake {
   readonly end: (hasJob: boolean) => void;
 }
 
-export class HeldTakes {
+export class WaitingTakes {
   readonly #clock: Timers;
   readonly #countMax: number;
   /** The takes of each queue, the oldest first. No set is empty. */
-  readonly #queues = new Map<string, Set<HeldTake>>();
+  readonly #queues = new Map<string, Set<WaitingTake>>();
   #count = 0;
 
   constructor(clock: Timers, countMax: number) {
@@ -39,8 +39,8 @@ export class HeldTakes {
     return this.#count;
   }
 
-  /** The take ends after `waitMs` at the latest. Null if too many takes are held. */
-  hold(queue: string, waitMs: number): HeldTake | null {
+  /** The take ends after `waitMs` at the latest. Null if too many takes wait. */
+  add(queue: string, waitMs: number): WaitingTake | null {
     if (this.#count >= this.#countMax) return null;
     const takes = this.#queues.get(queue) ?? new Set();
     const { promise, resolve } = Promise.withResolvers<boolean>();

@@ -1,11 +1,11 @@
 /**
- * The *hold* of this client on a job that it has taken: the token, the lease, and the ways to end both.
+ * This client's *custody* of a job that it has taken: the token, the lease, and the ways to end both.
  *
  * `job-token.ts` keeps the token, and `attempt-count.ts` the number of attempts. There are two kinds of endings:
  *
- *   end        The hold is over whatever the response is.
- *   tryToEnd   The hold continues if the request has certainly not ended the job, as after a transaction whose conditions
- *              do not hold. If the outcome is unknown, the hold is over and no plain finish follows, because it could
+ *   end        The custody is over whatever the response is.
+ *   tryToEnd   The custody continues if the request has certainly not ended the job, as after a transaction whose conditions
+ *              do not hold. If the outcome is unknown, the custody is over and no plain finish follows, because it could
  *              end the job without the writes of the transaction.
  *
  * The calls of a program keep their time limit. A worker repeats an ending until a node responds (`outlasting` and `settle`).
@@ -67,10 +67,12 @@ export function explainLoss(error: unknown, keyspace: string, ofCommit = keyspac
 }
 
 /** The call that gives a job back. */
-export const givingBack = (hold: JobHold, terms: object): TokenCall =>
-  hold.counting((token) => hold.port.write(jsonPost(`${hold.held.path}/${token}/back`, terms)));
+export const givingBack = (custody: JobCustody, terms: object): TokenCall =>
+  custody.counting((token) =>
+    custody.port.write(jsonPost(`${custody.held.path}/${token}/back`, terms)),
+  );
 
-export class JobHold {
+export class JobCustody {
   readonly port: JobPort;
   readonly held: HeldJob;
   readonly commits: LastCommit = new LastCommit();
@@ -158,7 +160,7 @@ export class JobHold {
     return this.#cutOff;
   }
 
-  /** Ends the hold and throws if the worker stops, and a call has just waited for a node in vain. */
+  /** Ends the custody and throws if the worker stops, and a call has just waited for a node in vain. */
   checkPatience({ signal }: Patience): void {
     if (!signal.aborted || this.#cutOff === null) return;
     if (elapsedMs(this.#cutOff.at) > lastingOutageMs) return;
