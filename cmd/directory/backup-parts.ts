@@ -1,4 +1,4 @@
-/** A backup file as the commands read it: one SQLite database, or an archive with a part for each group. */
+/** A backup file as the commands read it: one SQLite database, or a tar file with a part for each group. */
 
 import { createReadStream, createWriteStream, statSync } from "node:fs";
 import { dirname } from "node:path";
@@ -8,13 +8,13 @@ import { StartError } from "../../node/process/exit.ts";
 import { printStderr } from "../../node/process/output.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import {
-  archiveStart,
+  tarStart,
   inconsistencyOf,
   nameOfPart,
-  readArchive,
-  type ArchiveLayout,
-  type ArchivePart,
-} from "../../storage/snapshots/backup-archive.ts";
+  readTar,
+  type TarLayout,
+  type BackupPart,
+} from "../../storage/snapshots/backup-tar.ts";
 import { BackupReader, type BackupHead } from "../../storage/snapshots/backup-file.ts";
 import { StateDamaged } from "../../storage/tables/state-damaged.ts";
 import { fileStartOf, sqliteStart } from "../process/file-start.ts";
@@ -22,35 +22,35 @@ import { withTemporaryFile } from "../process/temporary-file.ts";
 import { isNoRoom } from "../../storage/disk/no-room.ts";
 
 interface BackupPlace extends DiskPlace {
-  /** The directory in which the parts of an archive are unpacked. Default: `TMPDIR`. */
+  /** The directory in which the parts of a tar file are unpacked. Default: `TMPDIR`. */
   readonly unpackIn?: string | undefined;
 }
 
 export class BackupParts {
   /** Null if the file is one database. */
-  readonly archive: ArchiveLayout | null;
+  readonly tar: TarLayout | null;
   /** A database is one part, which counts as that of the keyspace `default`. */
-  readonly parts: readonly ArchivePart[];
+  readonly parts: readonly BackupPart[];
   readonly #place: BackupPlace;
 
   /** `path` is the file. Throws `StateDamaged`. */
   constructor(place: BackupPlace) {
     const { path } = place;
     this.#place = place;
-    this.archive = fileStartOf(path) === archiveStart ? archiveAt(place) : null;
+    this.tar = fileStartOf(path) === tarStart ? tarAt(place) : null;
     const whole = { keyspace: defaultKeyspace, shard: 0, offset: 0, bytes: statSync(path).size };
-    this.parts = this.archive?.parts ?? [whole];
+    this.parts = this.tar?.parts ?? [whole];
   }
 
   /** Prints a warning for each keyspace that may be no consistent cut. */
   warnOfCuts(): void {
-    for (const name of this.archive?.contents.inconsistent ?? [])
+    for (const name of this.tar?.contents.inconsistent ?? [])
       printStderr(`kv: warning: ${inconsistencyOf(name)}`);
   }
 
   /** Throws a `StartError` if a keyspace may be no consistent cut. `only` selects one keyspace. */
   refuseCuts(only?: string): void {
-    const { inconsistent = [] } = this.archive?.contents ?? {};
+    const { inconsistent = [] } = this.tar?.contents ?? {};
     const names = inconsistent.filter((name) => name === (only ?? name));
     if (names.length === 0) return;
     throw new StartError(
@@ -61,7 +61,7 @@ export class BackupParts {
 
   /** Calls `run` with a part, after every page and row of it is verified, and `inspect` before that. Throws `StateDamaged`. */
   read<T>(
-    part: ArchivePart,
+    part: BackupPart,
     run: (backup: BackupReader, rowCount: number) => T | Promise<T>,
     inspect?: (backup: BackupReader) => void,
   ): Promise<T> {
@@ -75,14 +75,14 @@ export class BackupParts {
   }
 
   /** Does not verify the rows. Throws `StateDamaged`. */
-  headOf(part: ArchivePart): Promise<BackupHead> {
+  headOf(part: BackupPart): Promise<BackupHead> {
     return this.#open(part, ({ head }) => head);
   }
 
-  #open<T>(part: ArchivePart, run: (backup: BackupReader) => T | Promise<T>): Promise<T> {
+  #open<T>(part: BackupPart, run: (backup: BackupReader) => T | Promise<T>): Promise<T> {
     const { driver, path, unpackIn } = this.#place;
     const readFile = async (file: string): Promise<T> => {
-      const madeMs = this.archive?.contents.createdMs;
+      const madeMs = this.tar?.contents.createdMs;
       const backup = this.#naming(part, () => BackupReader.open(driver, file, madeMs));
       try {
         return await run(backup);
@@ -90,7 +90,7 @@ export class BackupParts {
         backup.close();
       }
     };
-    if (this.archive === null) return readFile(path);
+    if (this.tar === null) return readFile(path);
     return withTemporaryFile(async (file) => {
       await this.#unpack(part, file);
       return readFile(file);
@@ -98,12 +98,12 @@ export class BackupParts {
   }
 
   /** The bytes of a part, in pieces of at most `pieceBytes`. */
-  bytesOf({ offset, bytes }: ArchivePart, pieceBytes = 1 << 20): AsyncIterable<Uint8Array> {
+  bytesOf({ offset, bytes }: BackupPart, pieceBytes = 1 << 20): AsyncIterable<Uint8Array> {
     const range = { start: offset, end: offset + Math.max(1, bytes) - 1 };
     return createReadStream(this.#place.path, { ...range, highWaterMark: pieceBytes });
   }
 
-  async #unpack(part: ArchivePart, file: string): Promise<void> {
+  async #unpack(part: BackupPart, file: string): Promise<void> {
     try {
       await pipeline(this.bytesOf(part), createWriteStream(file));
     } catch (error) {
@@ -118,20 +118,20 @@ export class BackupParts {
   }
 
   /** Adds the name of the part to the damage that `read` finds. */
-  #naming<T>(part: ArchivePart, read: () => T): T {
+  #naming<T>(part: BackupPart, read: () => T): T {
     try {
       return read();
     } catch (error) {
-      if (this.archive === null || !(error instanceof StateDamaged)) throw error;
+      if (this.tar === null || !(error instanceof StateDamaged)) throw error;
       throw new StateDamaged(this.#place.path, `in ${nameOfPart(part)}, ${error.detail}`);
     }
   }
 }
 
-function archiveAt({ disk, path }: DiskPlace): ArchiveLayout {
+function tarAt({ disk, path }: DiskPlace): TarLayout {
   const file = disk.open(path, "read");
   try {
-    return readArchive(file);
+    return readTar(file);
   } finally {
     file.close();
   }
@@ -167,7 +167,7 @@ const ageStart = Buffer.from("age-encryption").toString("hex");
 
 /**
  * Explains why a file cannot be a backup, if the error of SQLite is not clear.
- * Returns the reason why a file cannot be a backup, from its first bytes. Null if it is an SQLite database or an archive.
+ * Returns the reason why a file cannot be a backup, from its first bytes. Null if it is an SQLite database or a tar file.
  */
 export function whyNoDatabase(path: string): string | null {
   if (statSync(path).isDirectory()) return "it is a directory; name the file of a backup";
@@ -177,7 +177,7 @@ export function whyNoDatabase(path: string): string | null {
     return `it is compressed with ${format}; unpack it first: ${unpack} ${path}`;
   if (start.startsWith(ageStart))
     return "it is encrypted; open it first, with age --decrypt --identity KEY";
-  return start === sqliteStart || start === archiveStart
+  return start === sqliteStart || start === tarStart
     ? null
     : "it is not an SQLite database, and therefore not a backup of kv";
 }

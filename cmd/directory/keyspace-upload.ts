@@ -21,7 +21,7 @@ import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { notApplied, type Failure, type Result } from "../../server/store/failure.ts";
 import type { ReplyForms } from "../../server/store/format/reply-forms.ts";
 import type { KeyspaceSettings } from "../../server/store/keyspaces.ts";
-import type { ArchivedKeyspace, ArchivePart } from "../../storage/snapshots/backup-archive.ts";
+import type { TarKeyspace, BackupPart } from "../../storage/snapshots/backup-tar.ts";
 import { shardOfBackup, type BackupHead } from "../../storage/snapshots/backup-file.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import { signalAfter } from "../remote/signal-after.ts";
@@ -54,13 +54,13 @@ export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyFor
           `keyspace ${source} in the backup has no shard ${values.shard}; use 0 to ${parts.length - 1}`,
         );
       // The verification may take long.
-      if (values.acceptLoss !== true && (backup.archive === null || parts.length > 1)) {
+      if (values.acceptLoss !== true && (backup.tar === null || parts.length > 1)) {
         const refusal = await refusalOfParts(options, backup, selected);
         if (refusal !== null) return refusal;
       }
       // This comes first, because a node may advise to delete the keyspace that the file should replace.
       const heads: BackupHead[] = [];
-      const sizes = new Map<ArchivePart, ShardSize>();
+      const sizes = new Map<BackupPart, ShardSize>();
       for (const part of selected) {
         await backup.read(part, ({ head, isOfShard, replicaBytes }) => {
           if (!isOfShard) throw lacking(resolve(file), source, []);
@@ -72,14 +72,14 @@ export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyFor
       const { shards = 1, depth: shardDepth } = head.layout ?? {};
       const only = values.shard ?? (parts.length === 1 ? shardOfBackup(head) : undefined);
       const layout = shards > 1 && { shards, shardDepth };
-      const isOneBackup = backup.archive?.contents.inconsistent?.includes(source) !== true;
+      const isOneBackup = backup.tar?.contents.inconsistent?.includes(source) !== true;
       return restoreEach({ shard: only, shardCount: shards, isOneBackup }, (shard, wholeCut) => {
         const part = must(partOf(shard) ?? null, "the backup has the shard");
         const bytes = () => backup.bytesOf(part, uploadPieceBytesMax);
         const { applied, madeMs } = must(heads[selected.indexOf(part)], "it was read");
         const revision = applied.appliedIndex;
         // The parts of a backup before 2.0.0 record no time, so a node keeps their times to live unless it is told one.
-        const isUndated = madeMs === backup.archive?.contents.createdMs;
+        const isUndated = madeMs === backup.tar?.contents.createdMs;
         const age = values.keepTtls === true ? { keepTtls: undefined } : { madeMs };
         return restorePart(
           options,
@@ -94,18 +94,18 @@ export async function restoreFromFile(options: KeyspaceUpload): Promise<ReplyFor
 async function refusalOfParts(
   options: KeyspaceUpload,
   backup: BackupParts,
-  selected: readonly ArchivePart[],
+  selected: readonly BackupPart[],
 ): Promise<Failure | null> {
   const heads: BackupHead[] = [];
   for (const part of selected) heads.push(await backup.headOf(part));
   const head = must(heads[0], "a part is selected");
   const { values, source = values.name } = options;
-  const shard = values.shard ?? (backup.archive === null ? shardOfBackup(head) : undefined);
+  const shard = values.shard ?? (backup.tar === null ? shardOfBackup(head) : undefined);
   const layout = { shards: head.layout?.shards, shardDepth: head.layout?.depth };
   return refusalOfCut(
     { ...options, values: { ...values, ...layout, shard } },
     heads.map(({ applied }) => applied.appliedIndex),
-    backup.archive?.contents.inconsistent?.includes(source) !== true,
+    backup.tar?.contents.inconsistent?.includes(source) !== true,
   );
 }
 
@@ -195,15 +195,15 @@ export async function restorePart(
 
 /** The part of each shard. The backup of one shard alone is a database, and has no settings. */
 function partsOf(
-  { archive, parts }: BackupParts,
+  { tar, parts }: BackupParts,
   name: string,
   path: string,
 ): {
-  readonly parts: readonly ArchivePart[];
+  readonly parts: readonly BackupPart[];
   readonly settings?: KeyspaceSettings;
 } {
-  if (archive === null) return { parts };
-  const { keyspaces } = archive.contents;
+  if (tar === null) return { parts };
+  const { keyspaces } = tar.contents;
   const found = keyspaces.find((each) => each.name === name);
   if (found === undefined) throw lacking(path, name, keyspaces);
   const { replicas, maxBytes, zones } = found;
@@ -211,7 +211,7 @@ function partsOf(
   return { parts: own, settings: { replicas, maxBytes, zones } };
 }
 
-function lacking(path: string, name: string, keyspaces: readonly ArchivedKeyspace[]): StartError {
+function lacking(path: string, name: string, keyspaces: readonly TarKeyspace[]): StartError {
   if (name === defaultKeyspace || keyspaces.length === 0) {
     const what = name === defaultKeyspace ? "" : `${path} has only the keyspace default; `;
     return new StartError(

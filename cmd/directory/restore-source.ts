@@ -2,7 +2,7 @@
 
 import { defaultKeyspace, type Catalog } from "../../server/state/catalog/catalog.ts";
 import type { GroupSource, StateFileSource } from "../../storage/directory/group-making.ts";
-import type { ArchivedKeyspace } from "../../storage/snapshots/backup-archive.ts";
+import type { TarKeyspace } from "../../storage/snapshots/backup-tar.ts";
 import type { BackupHead, BackupReader } from "../../storage/snapshots/backup-file.ts";
 import { must } from "../../server/base/assert.ts";
 import { pausesForSignals } from "../process/interruption.ts";
@@ -21,7 +21,7 @@ export interface RestoredGroup {
 export interface RestoreSource {
   readonly hasDefault: boolean;
   /** The other keyspaces. */
-  readonly keyspaces: readonly ArchivedKeyspace[];
+  readonly keyspaces: readonly TarKeyspace[];
   /** The line for a keyspace of the catalog that the source lacks. It says how to fill the keyspace. */
   missingText(keyspace: string): string;
   /** Call it once for each shard. The group can be used while `use` runs. */
@@ -36,7 +36,7 @@ export const sourceOfBackup = (
   inspect?: (backup: BackupReader) => void,
 ): RestoreSource => ({
   hasDefault: file.parts.some(({ keyspace }) => keyspace === defaultKeyspace),
-  keyspaces: file.archive?.contents.keyspaces ?? [],
+  keyspaces: file.tar?.contents.keyspaces ?? [],
   missingText: (name) =>
     `keyspace ${name} is not in the backup, and is missing until kv keyspace restore ${name} --file BACKUP`,
   read(keyspace, shard, use) {

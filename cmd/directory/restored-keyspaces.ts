@@ -1,4 +1,4 @@
-/** The part of `kv restore` that places the keyspaces of an archive on the new nodes, and creates their replicas. */
+/** The part of `kv restore` that places the keyspaces of a backup on the new nodes, and creates their replicas. */
 
 import { groupIn, type DiskPlace } from "../../node/directory/group-directory.ts";
 import { drawIncarnation } from "../../node/directory/node-directory.ts";
@@ -33,7 +33,7 @@ import {
   type DeadlineOptions,
 } from "../../storage/directory/group-making.ts";
 import { writeIdentity } from "../../storage/directory/identity.ts";
-import type { ArchivedKeyspace } from "../../storage/snapshots/backup-archive.ts";
+import type { TarKeyspace } from "../../storage/snapshots/backup-tar.ts";
 import { ageOfBackup } from "../../storage/snapshots/backup-file.ts";
 import type { RestoredGroup, RestoreSource } from "./restore-source.ts";
 
@@ -66,24 +66,24 @@ export const deadlineOptionsOf = (
 
 /**
  * The catalog of the new cluster, whose shards have no replicas yet. `old` is the catalog in the backup. Its keyspaces that
- * are not in the archive stay, and are missing. Throws a `StartError` if the nodes are too few.
+ * are not in the backup stay, and are missing. Throws a `StartError` if the nodes are too few.
  */
 export function plannedCatalog(
   old: Catalog,
-  archived: readonly ArchivedKeyspace[],
+  saved: readonly TarKeyspace[],
   { members, clusterId, wallMs }: NewCluster,
 ): Catalog {
   const missing = old.keyspaces.filter(
-    ({ name, isDeleted }) => !isDeleted && !archived.some((each) => each.name === name),
+    ({ name, isDeleted }) => !isDeleted && !saved.some((each) => each.name === name),
   );
-  let nextGroup = Math.max(old.head.nextGroup, ...archived.map(({ id }) => id + 1));
-  const shards = archived.flatMap(({ id: keyspace, shardBytes }) =>
+  let nextGroup = Math.max(old.head.nextGroup, ...saved.map(({ id }) => id + 1));
+  const shards = saved.flatMap(({ id: keyspace, shardBytes }) =>
     shardBytes.map((_, number) => {
       const place = { group: nextGroup++, keyspace, number, clusterId, wanted: [] };
       return newShard({ ...place, wallMs, features: [] });
     }),
   );
-  const restored = archived.map((each): Keyspace => {
+  const restored = saved.map((each): Keyspace => {
     const { shardBytes: _, ...settings } = each;
     return { ...settings, isDeleted: false };
   });

@@ -5,7 +5,7 @@ import { shardDepthDefault, shardOfKey, type ShardLayout } from "../../client/wi
 import type { DiskPlace } from "../../node/directory/group-directory.ts";
 import { StartError, UsageError } from "../../node/process/exit.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
-import type { ArchivedKeyspace, ArchivePart } from "../../storage/snapshots/backup-archive.ts";
+import type { TarKeyspace, BackupPart } from "../../storage/snapshots/backup-tar.ts";
 import {
   BackupReader,
   isBackupOfShard,
@@ -19,13 +19,13 @@ export interface SplitSource {
   readonly name: string;
   readonly clusterId: string;
   /** Undefined for `default`, and for the backup of one shard alone. */
-  readonly keyspace: ArchivedKeyspace | undefined;
+  readonly keyspace: TarKeyspace | undefined;
 }
 
 export interface SplitPlan {
   readonly source: SplitSource;
   /** The parents, in their order. */
-  readonly parts: readonly ArchivePart[];
+  readonly parts: readonly BackupPart[];
   readonly shardCount: number;
   /** Null if the new keyspace has one shard. */
   readonly layout: ShardLayout | null;
@@ -46,7 +46,7 @@ export function splitPlanOf(
   { values, source: name = values.name }: Pick<KeyspaceUpload, "values" | "source">,
 ): SplitPlan {
   const { shards = 1, shardDepth, renameQueue = [], holdDates = false } = values;
-  const identity = backup.archive?.contents ?? headAt(place);
+  const identity = backup.tar?.contents ?? headAt(place);
   const isShard = "applied" in identity && isBackupOfShard(identity);
   if ("layout" in identity || (isShard && name === defaultKeyspace))
     throw new StartError(
@@ -59,7 +59,7 @@ export function splitPlanOf(
       `${place.path} has no keyspace ${name}; name one in --from-keyspace: ${names}`,
     );
   }
-  const keyspace = backup.archive?.contents.keyspaces.find((each) => each.name === name);
+  const keyspace = backup.tar?.contents.keyspaces.find((each) => each.name === name);
   const old = `keyspace ${name} has ${parts.length} shards`;
   if (shards % parts.length !== 0)
     throw new UsageError(

@@ -3,7 +3,7 @@
  * order mark, or UTF-8. No encoding is guessed.
  */
 
-import { archiveStart } from "../../storage/snapshots/backup-archive.ts";
+import { tarStart } from "../../storage/snapshots/backup-tar.ts";
 import { Buffer } from "node:buffer";
 import { BrokenEnd, InputProblem } from "./entry.ts";
 
@@ -19,7 +19,7 @@ const foreign: readonly (readonly [start: string, advice: string])[] = [
   ["504b0304", "is a workbook or another archive; save it as CSV (UTF-8) first"],
   ["d0cf11e0", "is a workbook of an old version of Excel; save it as CSV (UTF-8) first"],
   ["53514c69746520", "is a database of SQLite; a backup of kv is restored with kv restore"],
-  [archiveStart, "is a backup of kv; it is restored with kv restore"],
+  [tarStart, "is a backup of kv; it is restored with kv restore"],
 ];
 
 /** Bytes 16 to 19 of a database of bbolt, in which etcd keeps its keys. */

@@ -2,11 +2,11 @@
  * Backups and restores as the requests to one node see them. Work that needs the files of another node goes there through
  * the relay: the backup of a shard, and a restore from a replica.
  *
- * Any node makes the backup of a whole cluster. Without keyspaces it is the backup of group 0. Otherwise it is an archive
- * with a part for each group (`storage/snapshots/backup-archive.ts`):
+ * Any node makes the backup of a whole cluster. Without keyspaces it is the backup of group 0. Otherwise it is a tar file
+ * with a part for each group (`storage/snapshots/backup-tar.ts`):
  *
  *   1. A replica of each shard makes its part on its own disk (`shard-parts.ts`), one keyspace after the other. The parts of a
- *      keyspace are a consistent cut (`keyspace-cut.ts`), or the archive says that they may not be.
+ *      keyspace are a consistent cut (`keyspace-cut.ts`), or the tar file says that they may not be.
  *   2. When all parts exist, the answer begins. So it has a length, and a shard that fails is an error with its name.
  *   3. The parts are read in turn, from other nodes through the relay. No part is stored here, and memory is bounded.
  */
@@ -49,10 +49,10 @@ import { seedFilesIn } from "./seed-sources.ts";
 import { unknownKeyspace } from "../../server/api/operations/keyspace-request.ts";
 import type { FoundKeyspace, CatalogTable } from "../../server/state/catalog/catalog-table.ts";
 import {
-  archiveLayout,
+  tarLayout,
   inconsistencyOf,
-  type ArchivedKeyspace,
-} from "../../storage/snapshots/backup-archive.ts";
+  type TarKeyspace,
+} from "../../storage/snapshots/backup-tar.ts";
 
 export interface NodeBackupsOptions extends NodeContext, Pick<NodeShardsOptions, "cluster"> {
   readonly shards: Pick<NodeShards, "catalog" | "keyspaces" | "replicas">;
@@ -144,7 +144,7 @@ export class NodeBackups implements BackupPort {
       if (!made.isConsistent) inconsistent.push(name);
       partsByName.set(name, made.parts);
     }
-    const keyspaces: ArchivedKeyspace[] = [];
+    const keyspaces: TarKeyspace[] = [];
     const ordered: BackupBody[] = first === null ? [] : [first];
     for (const { keyspace } of selected.found) {
       const { isDeleted: _, ...settings } = keyspace;
@@ -156,9 +156,9 @@ export class NodeBackups implements BackupPort {
     const createdMs = Math.floor(clock.wallMs());
     const contents = { clusterId, createdMs, defaultBytes, keyspaces };
     const doubts = inconsistent.length > 0 && { inconsistent };
-    const { bytes, frames } = archiveLayout({ ...contents, ...doubts });
+    const { bytes, frames } = tarLayout({ ...contents, ...doubts });
     for (const name of inconsistent) this.#options.log.warn(inconsistencyOf(name));
-    return { ok: true, bytes, body: joined(frames, ordered), isArchive: true };
+    return { ok: true, bytes, body: joined(frames, ordered), isTar: true };
   }
 
   /** Why this node cannot restore a keyspace at all. */

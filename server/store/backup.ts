@@ -20,8 +20,8 @@ export interface BackupBody {
   readonly body: ReadableStream<Uint8Array>;
 }
 
-/** An archive has several groups. Any other backup is an SQLite database. */
-export type MadeBackup = Result<BackupBody & { readonly isArchive?: true }>;
+/** A tar file has several groups. Any other backup is an SQLite database. */
+export type MadeBackup = Result<BackupBody & { readonly isTar?: true }>;
 
 export interface BackupLevel {
   /** A standby uses the data that it has, and does not ask its source. A member ignores it. Default: false. */

@@ -1,7 +1,7 @@
 /** Every fuzz target by name. */
 
 import { checkArchiveKeyFile, checkArchiveSegment, checkArchiveTexts } from "./archive-segment.ts";
-import { checkArchive, checkArchiveContents } from "./backup-archive.ts";
+import { checkTar, checkTarContents } from "./backup-tar.ts";
 import { checkBatch } from "./batch.ts";
 import { checkControlCopy } from "./control-copy.ts";
 import { checkDate } from "./date.ts";
@@ -78,8 +78,8 @@ export const targets: readonly Target[] = [
   onTape("hard-state", { tapeBytesMax: 128, testRuns: 200 }, smallFiles.checkHardState),
   onTape("identity", { tapeBytesMax: 128, testRuns: 300 }, smallFiles.checkIdentity),
   onTape("truncation-note", { tapeBytesMax: 64, testRuns: 1_000 }, smallFiles.checkNote),
-  onTape("backup-archive", { tapeBytesMax: 128, testRuns: 300 }, checkArchive),
-  onTape("backup-contents", { tapeBytesMax: 64, testRuns: 1_000 }, checkArchiveContents),
+  onTape("backup-tar", { tapeBytesMax: 128, testRuns: 300 }, checkTar),
+  onTape("backup-contents", { tapeBytesMax: 64, testRuns: 1_000 }, checkTarContents),
   onTape("archive-segment", { tapeBytesMax: 128, testRuns: 300 }, checkArchiveSegment),
   onTape("archive-key-file", { tapeBytesMax: 64, testRuns: 1_000 }, checkArchiveKeyFile),
   onTape("archive-texts", { tapeBytesMax: 64, testRuns: 1_000 }, checkArchiveTexts),

@@ -11,7 +11,7 @@ import { must } from "../../../server/base/assert.ts";
 import { NewerEntry } from "../../../server/state/keys/newer-entry.ts";
 import { defaultKeyspace } from "../../../server/state/catalog/catalog.ts";
 import { closeQuietly } from "../../../storage/disk/closing-on-error.ts";
-import { archiveLayout } from "../../../storage/snapshots/backup-archive.ts";
+import { tarLayout } from "../../../storage/snapshots/backup-tar.ts";
 import { loadSqlite } from "../../../storage/sqlite/open.ts";
 import { isFullDatabase } from "../../../storage/sqlite/port.ts";
 import { StateDamaged } from "../../../storage/tables/state-damaged.ts";
@@ -139,7 +139,7 @@ async function writeBackup(
   const keyspaces = rebuilt.flatMap(({ settings, replays }) =>
     settings === null ? [] : [{ ...settings, shardBytes: sizes.splice(0, replays.length) }],
   );
-  const { frames } = archiveLayout({ clusterId, createdMs, defaultBytes, keyspaces });
+  const { frames } = tarLayout({ clusterId, createdMs, defaultBytes, keyspaces });
   await pipeline(async function* () {
     for (const [at, frame] of frames.entries()) {
       yield frame;

@@ -103,7 +103,7 @@ const compactCommand = ownCommand({
 });
 
 const sqliteType = "application/vnd.sqlite3";
-const archiveType = "application/x-tar";
+const tarType = "application/x-tar";
 
 const backup = operation({
   id: "backup",
@@ -128,7 +128,7 @@ const backup = operation({
   ownAnswers: {
     200: {
       description: "The backup.",
-      types: { ...answerBytesTypes(sqliteType), ...answerBytesTypes(archiveType) },
+      types: { ...answerBytesTypes(sqliteType), ...answerBytesTypes(tarType) },
     },
   },
   async handle({ port, target, keyspace }) {
@@ -147,7 +147,7 @@ const backup = operation({
     });
     if (!made.ok) return problemAnswer(made);
     const headers = {
-      "Content-Type": made.isArchive ? archiveType : sqliteType,
+      "Content-Type": made.isTar ? tarType : sqliteType,
       "Content-Length": String(made.bytes),
       "Cache-Control": "no-store",
     };

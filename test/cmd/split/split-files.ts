@@ -19,7 +19,7 @@ import { knownFeatures } from "../../../server/state/keys/known-features.ts";
 import type { AppliedState } from "../../../server/state/keys/port.ts";
 import { applyCommand } from "../../../server/state/machines.ts";
 import { NodeDisk } from "../../../storage/disk/node-disk.ts";
-import { archiveLayout } from "../../../storage/snapshots/backup-archive.ts";
+import { tarLayout } from "../../../storage/snapshots/backup-tar.ts";
 import { BackupBuilder } from "../../../storage/snapshots/backup-builder.ts";
 import { BackupReader } from "../../../storage/snapshots/backup-file.ts";
 import type { KeyValueStore } from "../../../storage/state/key-value-store.ts";
@@ -99,7 +99,7 @@ function archiveOf(scope: Scope, paths: readonly string[], shardDepth: number): 
   const parts = paths.map((path) => readFileSync(path));
   const settings = { id: 1, name: "old", replicas: 1, maxBytes: null, zones: null, createdMs: 0 };
   const keyspaces = [{ ...settings, shardDepth, shardBytes: parts.map(({ length }) => length) }];
-  const { frames } = archiveLayout({ clusterId, createdMs: 0, defaultBytes: null, keyspaces });
+  const { frames } = tarLayout({ clusterId, createdMs: 0, defaultBytes: null, keyspaces });
   const path = join(scope.temporaryDirectory(), "backup.tar");
   writeFileSync(path, Buffer.concat(frames.flatMap((frame, at) => [frame, parts[at] ?? none])));
   return path;

@@ -1,5 +1,5 @@
 /**
- * The backup of a cluster with keyspaces is an *archive*: a tar file, so that ordinary tools unpack it.
+ * The backup of a cluster with keyspaces is a *tar file*, so that ordinary tools unpack it.
  *
  *     kv-backup.json     the contents: each keyspace with its settings, and the size of each part
  *     default.sqlite     group 0, with the tokens. It is missing if only other keyspaces were selected
@@ -8,7 +8,7 @@
  * Each *part* is a backup of one group (`backup-file.ts`), with its own checksums. The contents fix all other bytes, which
  * are called *frames* here. So a reader computes them and compares, and finds a missing end before it reads a part.
  *
- * An archive is no SQLite database. So versions without keyspaces reject it, and never restore only a part.
+ * A tar file is no SQLite database. So versions without keyspaces reject it, and never restore only a part.
  */
 
 import { crc32 } from "node:zlib";
@@ -27,42 +27,42 @@ const contentsName = "kv-backup.json";
 const contentsBytesMax = 4 << 20;
 const blockBytes = 512;
 
-/** The first 16 bytes of an archive, in hexadecimal digits. */
-export const archiveStart = Buffer.from(contentsName.padEnd(16, "\0")).toString("hex");
+/** The first 16 bytes of a tar file, in hexadecimal digits. */
+export const tarStart = Buffer.from(contentsName.padEnd(16, "\0")).toString("hex");
 
-export interface ArchivedKeyspace extends Omit<Keyspace, "isDeleted"> {
+export interface TarKeyspace extends Omit<Keyspace, "isDeleted"> {
   /** The size of the part of each shard. */
   readonly shardBytes: readonly number[];
 }
 
-export interface ArchiveContents {
+export interface TarContents {
   readonly clusterId: string;
   readonly createdMs: number;
-  /** The size of the part of group 0. Null if the archive lacks it. */
+  /** The size of the part of group 0. Null if the tar file lacks it. */
   readonly defaultBytes: number | null;
-  readonly keyspaces: readonly ArchivedKeyspace[];
-  /** The keyspaces whose parts may be no consistent cut. Missing if there are none, and in archives of 0.3, which did not check. */
+  readonly keyspaces: readonly TarKeyspace[];
+  /** The keyspaces whose parts may be no consistent cut. Missing if there are none, and in tar files of 0.3, which did not check. */
   readonly inconsistent?: readonly string[];
 }
 
-export interface ArchivePart {
+export interface BackupPart {
   readonly keyspace: string;
   readonly shard: number;
   readonly offset: number;
   readonly bytes: number;
 }
 
-export interface ArchiveLayout {
-  readonly contents: ArchiveContents;
-  /** Group 0 is the first, if the archive has it. */
-  readonly parts: readonly ArchivePart[];
+export interface TarLayout {
+  readonly contents: TarContents;
+  /** Group 0 is the first, if the tar file has it. */
+  readonly parts: readonly BackupPart[];
   /** The bytes before each part, and those after the last part. */
   readonly frames: readonly Uint8Array[];
-  /** The size of the whole archive. */
+  /** The size of the whole tar file. */
   readonly bytes: number;
 }
 
-export const nameOfPart = ({ keyspace, shard }: Pick<ArchivePart, "keyspace" | "shard">): string =>
+export const nameOfPart = ({ keyspace, shard }: Pick<BackupPart, "keyspace" | "shard">): string =>
   keyspace === defaultKeyspace ? `${keyspace}.sqlite` : `${keyspace}.${shard}.sqlite`;
 
 /** The warning for a keyspace in `inconsistent`. */
@@ -71,17 +71,17 @@ export const inconsistencyOf = (keyspace: string): string =>
   "a restore may lose them or count them twice, and needs --accept-loss; a consistent backup needs that all nodes run this version and respond, " +
   "and that the endpoint is no standby";
 
-export function archiveLayout(contents: ArchiveContents): ArchiveLayout {
+export function tarLayout(contents: TarContents): TarLayout {
   const fields = { format, ...contents };
   const text = JSON.stringify({ ...fields, checksum: crc32(JSON.stringify(fields)) });
   return layoutWith(contents, Buffer.from(`${text}\n`));
 }
 
-function layoutWith(contents: ArchiveContents, text: Uint8Array): ArchiveLayout {
+function layoutWith(contents: TarContents, text: Uint8Array): TarLayout {
   const { createdMs, defaultBytes, keyspaces } = contents;
   const first =
     defaultBytes === null ? [] : [{ name: defaultKeyspace, shardBytes: [defaultBytes] }];
-  const parts: ArchivePart[] = [];
+  const parts: BackupPart[] = [];
   const frames: Uint8Array[] = [];
   let pending = [tarHeader(contentsName, text.length, createdMs), text, paddingAfter(text.length)];
   let offset = 0;
@@ -134,7 +134,7 @@ function tarHeader(name: string, bytes: number, timeMs: number): Uint8Array {
 }
 
 /** Verifies everything except the parts. Throws `StateDamaged`. */
-export function readArchive(file: Pick<DiskFile, "path" | "read" | "size">): ArchiveLayout {
+export function readTar(file: Pick<DiskFile, "path" | "read" | "size">): TarLayout {
   const damage = (detail: string): StateDamaged => new StateDamaged(file.path, detail);
   const bytesAt = (offset: number, length: number): Buffer => {
     const bytes = Buffer.alloc(length);
@@ -161,9 +161,9 @@ export function readArchive(file: Pick<DiskFile, "path" | "read" | "size">): Arc
 type Unchecked<T> = { readonly [Name in keyof T]?: unknown };
 
 /** Returns the reason if the text is invalid. */
-function contentsIn(text: string): ArchiveContents | string {
+function contentsIn(text: string): TarContents | string {
   const damaged = `${contentsName} does not match its checksum`;
-  let fields: Unchecked<ArchiveContents & { format: number }>;
+  let fields: Unchecked<TarContents & { format: number }>;
   try {
     const { checksum, ...rest } = JSON.parse(text) as Record<string, unknown>;
     if (checksum !== crc32(JSON.stringify(rest))) return damaged;
@@ -179,9 +179,9 @@ function contentsIn(text: string): ArchiveContents | string {
 const isNatural = (value: unknown): value is number =>
   Number.isSafeInteger(value) && (value as number) >= 0;
 
-function areContents(found: Unchecked<ArchiveContents>): found is ArchiveContents {
+function areContents(found: Unchecked<TarContents>): found is TarContents {
   const { clusterId, createdMs, defaultBytes, keyspaces, inconsistent = [] } = found;
-  if (!Array.isArray(keyspaces) || !keyspaces.every(isArchivedKeyspace)) return false;
+  if (!Array.isArray(keyspaces) || !keyspaces.every(isTarKeyspace)) return false;
   const areUnique = (name: "id" | "name"): boolean =>
     new Set(keyspaces.map((each) => each[name])).size === keyspaces.length;
   return (
@@ -196,7 +196,7 @@ function areContents(found: Unchecked<ArchiveContents>): found is ArchiveContent
   );
 }
 
-function isArchivedKeyspace(found: Unchecked<ArchivedKeyspace> | null): found is ArchivedKeyspace {
+function isTarKeyspace(found: Unchecked<TarKeyspace> | null): found is TarKeyspace {
   const { id, name, replicas, maxBytes, zones, shardDepth, createdMs, shardBytes } = found ?? {};
   return (
     [id, replicas].every((count) => isNatural(count) && count > 0 && count < 2 ** 31) &&

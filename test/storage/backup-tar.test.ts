@@ -1,19 +1,19 @@
-/** The archive of a backup is a tar file, and no part of it can be missing unnoticed. */
+/** A backup with keyspaces is a tar file, and no part of it can be missing unnoticed. */
 
 import { execFileSync } from "node:child_process";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { indexByClock } from "../../server/state/catalog/catalog.ts";
 import { shardIndexAfterLoss } from "../../storage/directory/group-making.ts";
-import { archiveLayout, type ArchiveContents } from "../../storage/snapshots/backup-archive.ts";
-import { archiveIn, bytesOfArchive } from "../fuzz/backup-archive.ts";
+import { tarLayout, type TarContents } from "../../storage/snapshots/backup-tar.ts";
+import { tarIn, bytesOfTar } from "../fuzz/backup-tar.ts";
 
 const mail = { id: 1, name: "mail", replicas: 3, maxBytes: null, zones: null, createdMs: 5 };
-const contents: ArchiveContents = {
+const contents: TarContents = {
   ...{ clusterId: "c".repeat(32), createdMs: 1.8e12, defaultBytes: 700 },
   keyspaces: [{ ...mail, shardBytes: [512] }],
 };
-const whole = bytesOfArchive(archiveLayout(contents));
+const whole = bytesOfTar(tarLayout(contents));
 
 const tar = (input: Uint8Array, ...words: string[]): Buffer =>
   execFileSync("tar", words, { input, stdio: "pipe" });
@@ -25,7 +25,7 @@ test("tar lists the parts, and unpacks them", () => {
 });
 
 test("tar reads the size of a part of more than 8 GiB", () => {
-  const [first = new Uint8Array()] = archiveLayout({
+  const [first = new Uint8Array()] = tarLayout({
     ...contents,
     defaultBytes: 2 ** 34 + 1,
   }).frames;
@@ -37,16 +37,16 @@ test("tar reads the size of a part of more than 8 GiB", () => {
   }
 });
 
-test("an archive that ends early or late is rejected, wherever it ends", () => {
+test("a tar file that ends early or late is rejected, wherever it ends", () => {
   for (let length = 0; length < whole.length; length++)
-    assert.is(archiveIn(whole.subarray(0, length)), "its end is missing");
-  assert.match(JSON.stringify(archiveIn(Buffer.concat([whole, whole]))), /more bytes/);
+    assert.is(tarIn(whole.subarray(0, length)), "its end is missing");
+  assert.match(JSON.stringify(tarIn(Buffer.concat([whole, whole]))), /more bytes/);
 });
 
 test("a keyspace cannot be removed from the contents", () => {
   const changed = Buffer.from(whole).toString("latin1").replace('"mail"', '"mall"');
   assert.match(
-    JSON.stringify(archiveIn(Buffer.from(changed, "latin1"))),
+    JSON.stringify(tarIn(Buffer.from(changed, "latin1"))),
     /does not match its checksum/,
   );
 });
