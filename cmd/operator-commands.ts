@@ -17,7 +17,7 @@ import type { Setting } from "../node/config/flag.ts";
 import { nodeFlags, type NodeFlagValues } from "../node/config/node-flags.ts";
 import { NodeSettings } from "../node/config/node-settings.ts";
 import { report } from "../node/process/output.ts";
-import { keepTtlsHelp } from "../server/features/keyspaces/held-dates.ts";
+import { keepTtlsHelp } from "../server/domains/keyspaces/held-dates.ts";
 import { subcommand } from "./command-line/subcommand.ts";
 import { keyFlags } from "./archive/key/key-flag.ts";
 import { isArchiveLocation, restoreTargetOf, targetFlags } from "./archive/restore/target.ts";

@@ -6,7 +6,7 @@
 import type { Formed, PlannedMember } from "../server/replica/members/formation.ts";
 import type { RoleStatus } from "../server/replica/loop/leadership.ts";
 import { must } from "../server/base/assert.ts";
-import { Offer, type OfferOptions } from "../server/features/standby/offer.ts";
+import { Offer, type OfferOptions } from "../server/domains/standby/offer.ts";
 import type { CatalogTable } from "../server/state/catalog/catalog-table.ts";
 import { becomeCluster, type Promotion } from "./directory/new-cluster.ts";
 import type { HttpService } from "./http/http-service.ts";

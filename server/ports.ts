@@ -350,7 +350,7 @@ export interface KeptCopy {
   readonly origin: ShardOrigin | null;
 }
 
-/** The directories that a standby has set aside (`features/standby/kept-copies.ts`). Each change is durable on return. */
+/** The directories that a standby has set aside (`domains/standby/kept-copies.ts`). Each change is durable on return. */
 export interface KeptCopies {
   originOf(group: number): ShardOrigin | null;
   noteOrigin(group: number, origin: ShardOrigin): "made" | "full";

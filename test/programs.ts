@@ -361,7 +361,7 @@ export const sim: Record<string, Program> = {
   },
   standby: {
     summary: "a source and its standby under faults: --minutes M, --seeds A-B, or --seed N",
-    command: ["bun", "test/server/features/standby/simulation.ts"],
+    command: ["bun", "test/server/domains/standby/simulation.ts"],
   },
   "standby-keyspaces": {
     summary: "a standby of keyspaces whose replicas move: --minutes M, --seeds A-B, or --seed N",

@@ -1,8 +1,8 @@
 /** A restore under the name of a deleted keyspace keeps its tokens. They must not get the data of another keyspace unasked. */
 
 import { sendOperation } from "../../server/api/operations/sending.ts";
-import { listKeyspaces } from "../../server/features/keyspaces/operations.ts";
-import { listTokens } from "../../server/features/tokens/operations.ts";
+import { listKeyspaces } from "../../server/domains/keyspaces/operations.ts";
+import { listTokens } from "../../server/domains/tokens/operations.ts";
 import { conflict, notApplied, type Failure } from "../../server/store/failure.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import type { KeyspaceUpload } from "./keyspace-upload.ts";

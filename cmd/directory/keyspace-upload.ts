@@ -14,8 +14,8 @@ import {
   uploadPieceBytesMax,
   type RestoreValues,
   type RestoreWait,
-} from "../../server/features/keyspaces/restore-operations.ts";
-import { isIntact } from "../../server/features/keyspaces/placement/restoring.ts";
+} from "../../server/domains/keyspaces/restore-operations.ts";
+import { isIntact } from "../../server/domains/keyspaces/placement/restoring.ts";
 import { must } from "../../server/base/assert.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { notApplied, type Failure, type Result } from "../../server/store/failure.ts";

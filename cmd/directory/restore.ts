@@ -4,7 +4,7 @@ import { counted } from "../../server/store/format/counted.ts";
 import { createWriteStream, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { deadlineLines, type ShardDeadlines } from "../../server/features/keyspaces/held-dates.ts";
+import { deadlineLines, type ShardDeadlines } from "../../server/domains/keyspaces/held-dates.ts";
 import { clusterIdOf, type PlannedMember } from "../../server/replica/members/formation.ts";
 import { refuseNewerFeatures } from "../../server/replica/members/features.ts";
 import { must } from "../../server/base/assert.ts";

@@ -3,14 +3,14 @@
 import { groupIn, type DiskPlace } from "../../node/directory/group-directory.ts";
 import { drawIncarnation } from "../../node/directory/node-directory.ts";
 import { StartError } from "../../node/process/exit.ts";
-import type { ShardDeadlines } from "../../server/features/keyspaces/held-dates.ts";
-import { nodesPhrase } from "../../server/features/keyspaces/placement/phrases.ts";
+import type { ShardDeadlines } from "../../server/domains/keyspaces/held-dates.ts";
+import { nodesPhrase } from "../../server/domains/keyspaces/placement/phrases.ts";
 import {
   mayHold,
   replicasOnNodeMax,
   withReplicasPlaced,
   type PlacementNode,
-} from "../../server/features/keyspaces/placement/placement.ts";
+} from "../../server/domains/keyspaces/placement/placement.ts";
 import { must } from "../../server/base/assert.ts";
 import { configuration, type Member } from "../../server/raft/configuration.ts";
 import { refuseNewerFeatures } from "../../server/replica/members/features.ts";

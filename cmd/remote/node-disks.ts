@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { sendOperation } from "../../server/api/operations/sending.ts";
-import { showNodes, type nodesJson } from "../../server/features/cluster/status-operations.ts";
+import { showNodes, type nodesJson } from "../../server/domains/cluster/status-operations.ts";
 import { spareForHistory } from "../../server/store/disk-levels.ts";
 import type { Failure, Result } from "../../server/store/failure.ts";
 import type { ValueOf } from "../../server/store/field.ts";

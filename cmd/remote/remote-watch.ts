@@ -4,7 +4,7 @@ import { KvError, type Client, type LineReader } from "../../client/client.ts";
 import { after } from "../../client/values/time.ts";
 import { watchPath } from "../../client/watch/watch.ts";
 import { WatchPlaces, type WatchPlace } from "../../client/watch/watch-place.ts";
-import { definedIn } from "../../server/features/keys/fields.ts";
+import { definedIn } from "../../server/domains/keys/fields.ts";
 import { valueOfJson, type JsonRow } from "../../server/store/format/json-row.ts";
 import { pathOfName } from "../../server/store/format/key-path.ts";
 import { eventOfJson } from "../../server/store/format/event-json.ts";

@@ -14,7 +14,7 @@ import { declared } from "../../server/app/operations.ts";
 import { runsInKeyspace, type Family } from "../../server/api/operations/command.ts";
 import { existsSync, writeFileSync } from "node:fs";
 import type { Failure, WriteOutcome } from "../../server/store/failure.ts";
-import type { EnterValues } from "../../server/features/leases/entering.ts";
+import type { EnterValues } from "../../server/domains/leases/entering.ts";
 import type { DeclaredQuestion } from "../../repl/parse/declared-words.ts";
 import type { GivenFlags } from "../../repl/parse/word-arguments.ts";
 import type { Mode } from "../../server/store/format/mode.ts";

@@ -2,9 +2,9 @@
 
 import { shardOfRevision } from "../../client/wire/shard-key.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
-import { nodesPhrase } from "../../server/features/keyspaces/placement/phrases.ts";
-import { showShardMap } from "../../server/features/keyspaces/shard-map.ts";
-import { showStandby } from "../../server/features/standby/operations.ts";
+import { nodesPhrase } from "../../server/domains/keyspaces/placement/phrases.ts";
+import { showShardMap } from "../../server/domains/keyspaces/shard-map.ts";
+import { showStandby } from "../../server/domains/standby/operations.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { RemoteStore } from "../remote/remote-store.ts";

@@ -1,7 +1,7 @@
 /** The lines of `kv health`: one for each node, and each finding once. */
 
-import { withoutMeasurements } from "../../server/features/keyspaces/health/finding-lines.ts";
-import { nodesPhrase } from "../../server/features/keyspaces/placement/phrases.ts";
+import { withoutMeasurements } from "../../server/domains/keyspaces/health/finding-lines.ts";
+import { nodesPhrase } from "../../server/domains/keyspaces/placement/phrases.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
 import type { FindingIdentity, KeyspaceHealth } from "../../server/store/keyspaces.ts";
 

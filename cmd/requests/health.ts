@@ -2,7 +2,7 @@
 
 import { jsonOf } from "../../client/requests/reply.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
-import { showKeyspaceHealth } from "../../server/features/keyspaces/operations.ts";
+import { showKeyspaceHealth } from "../../server/domains/keyspaces/operations.ts";
 import type { Result } from "../../server/store/failure.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import type { KeyspaceHealth } from "../../server/store/keyspaces.ts";

@@ -2,11 +2,7 @@
 
 import { connect, KvError, type Lock } from "../../client/client.ts";
 import { partlyApplied, type Failure } from "../../server/store/failure.ts";
-import {
-  holdMsDefault,
-  withFlag,
-  type EnterValues,
-} from "../../server/features/leases/entering.ts";
+import { holdMsDefault, withFlag, type EnterValues } from "../../server/domains/leases/entering.ts";
 import type { QueueKind } from "../../server/store/sessions.ts";
 import type { DataTarget } from "../../node/config/endpoints.ts";
 import { tokenOption } from "../../node/outbound/access-token.ts";
@@ -15,7 +11,7 @@ import { HttpTransport } from "../../node/outbound/http-transport.ts";
 import { exitCodes } from "../../node/process/exit.ts";
 import { printStderr } from "../../node/process/output.ts";
 import { runCommand, untilSignalled, type CommandWords } from "./child-command.ts";
-import type { jobTakeCommand } from "../../server/features/jobs/operations.ts";
+import type { jobTakeCommand } from "../../server/domains/jobs/operations.ts";
 import type { ValuesOf } from "../../server/store/field.ts";
 import { directClient } from "../remote/direct-client.ts";
 

@@ -1,7 +1,7 @@
 /** `kv standby`: shows and changes a standby, and lists the standbys of a cluster. */
 
 import * as v from "valibot";
-import { listElections, resignElection } from "../../server/features/leases/queue-operations.ts";
+import { listElections, resignElection } from "../../server/domains/leases/queue-operations.ts";
 import { shaped } from "../../server/protocol/peer-json.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import {
@@ -11,7 +11,7 @@ import {
   listFollowers,
   promoteStandby,
   showStandby,
-} from "../../server/features/standby/operations.ts";
+} from "../../server/domains/standby/operations.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";

@@ -4,7 +4,7 @@ import { jsonOf } from "../../client/requests/reply.ts";
 import { answered } from "../../node/outbound/answers.ts";
 import { exitCodes, UsageError, type ExitCode } from "../../node/process/exit.ts";
 import { printStderr, write } from "../../node/process/output.ts";
-import { nodesPhrase } from "../../server/features/keyspaces/placement/phrases.ts";
+import { nodesPhrase } from "../../server/domains/keyspaces/placement/phrases.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 import type { Result } from "../../server/store/failure.ts";
 import type { Mode } from "../../server/store/format/mode.ts";

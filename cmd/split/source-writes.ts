@@ -3,8 +3,8 @@
 import { CutWindow } from "../../node/backup/cut-window.ts";
 import { answered } from "../../node/outbound/answers.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
-import { listKeyspaces } from "../../server/features/keyspaces/operations.ts";
-import { restoreConflict } from "../../server/features/keyspaces/placement/restoring.ts";
+import { listKeyspaces } from "../../server/domains/keyspaces/operations.ts";
+import { restoreConflict } from "../../server/domains/keyspaces/placement/restoring.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { shownValue, type Failure, type Result } from "../../server/store/failure.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";

@@ -1,8 +1,8 @@
 /** Collects what a split has to say about its data. A *problem* would make data unreachable, and stops the split. */
 
 import { shardKeyOf, type ShardLayout } from "../../client/wire/shard-key.ts";
-import { quotaBytesMin } from "../../server/features/keyspaces/placement/decisions.ts";
-import { shardsPhrase } from "../../server/features/keyspaces/placement/phrases.ts";
+import { quotaBytesMin } from "../../server/domains/keyspaces/placement/decisions.ts";
+import { shardsPhrase } from "../../server/domains/keyspaces/placement/phrases.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { byteSizeText } from "../../server/store/format/byte-size.ts";
 import { counted } from "../../server/store/format/counted.ts";

@@ -2,8 +2,8 @@
 
 import { Buffer } from "node:buffer";
 import { shardOfKey, type ShardLayout } from "../../client/wire/shard-key.ts";
-import { operationJson } from "../../server/features/keys/transaction-request.ts";
-import { sendTransaction } from "../../server/features/keys/transaction.ts";
+import { operationJson } from "../../server/domains/keys/transaction-request.ts";
+import { sendTransaction } from "../../server/domains/keys/transaction.ts";
 import { dateOf } from "../../server/state/commands/dates.ts";
 import { areEqualBytes, type Row } from "../../server/state/commands/row.ts";
 import { operationsMax } from "../../server/state/commands/transaction.ts";

@@ -5,7 +5,7 @@
  * If no node keeps a history, each page has the data of its own moment.
  */
 
-import type { RowPage } from "../../server/features/keys/range.ts";
+import type { RowPage } from "../../server/domains/keys/range.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused } from "./batches.ts";
 

@@ -6,7 +6,7 @@
  */
 
 import { shardKeyOfPrefix, type ShardLayout } from "../../client/wire/shard-key.ts";
-import { countJobs } from "../../server/features/jobs/operations.ts";
+import { countJobs } from "../../server/domains/jobs/operations.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import {

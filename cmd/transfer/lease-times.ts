@@ -1,7 +1,7 @@
 /** Gives the keys of a lease its remaining time as their time to live, because an export has no leases. */
 
 import { sendOperation } from "../../server/api/operations/sending.ts";
-import { showLease } from "../../server/features/leases/operations.ts";
+import { showLease } from "../../server/domains/leases/operations.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused } from "./batches.ts";
 import type { Exported } from "./entry.ts";

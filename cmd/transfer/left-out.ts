@@ -3,8 +3,8 @@
 import type { DataTarget } from "../../node/config/endpoints.ts";
 import { exitCodeOf, exitCodes, StartError } from "../../node/process/exit.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
-import { findDenoData } from "../../server/features/deno/operations.ts";
-import { readSeriesNames } from "../../server/features/series/commands.ts";
+import { findDenoData } from "../../server/domains/deno/operations.ts";
+import { readSeriesNames } from "../../server/domains/series/commands.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { RemoteStore } from "../remote/remote-store.ts";
 import { hasDenoKeys } from "./deno-import.ts";

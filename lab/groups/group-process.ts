@@ -6,8 +6,8 @@
 import type { ServedReplica } from "../../server/app/keyspaces/replica-api.ts";
 import { ShardStore } from "../../server/app/keyspaces/shard-store.ts";
 import type { ReplicaStoreOptions } from "../../server/app/replica-store.ts";
-import { ClusterKeyspaces } from "../../server/features/keyspaces/cluster-keyspaces.ts";
-import type { OfferedReplica } from "../../server/features/standby/offer.ts";
+import { ClusterKeyspaces } from "../../server/domains/keyspaces/cluster-keyspaces.ts";
+import type { OfferedReplica } from "../../server/domains/standby/offer.ts";
 import type { Limits } from "../../server/limits.ts";
 import { encodeJson } from "../../server/protocol/peer-json.ts";
 import type { Clock, Random, SharedNetwork } from "../../server/ports.ts";

@@ -11,7 +11,7 @@ import {
   certificateWarningOf,
   instantText,
   type Validity,
-} from "../../server/features/keyspaces/health/upkeep-findings.ts";
+} from "../../server/domains/keyspaces/health/upkeep-findings.ts";
 import type { Clock, Timer } from "../../server/ports.ts";
 import type { TlsServer } from "../../server/socket/socket.ts";
 import type { TlsFiles } from "../config/node-config.ts";

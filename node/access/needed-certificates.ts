@@ -8,7 +8,7 @@ import type { X509Certificate } from "node:crypto";
 import {
   endPhraseOf,
   type Validity,
-} from "../../server/features/keyspaces/health/upkeep-findings.ts";
+} from "../../server/domains/keyspaces/health/upkeep-findings.ts";
 import type { Clock } from "../../server/ports.ts";
 import type { TlsServer } from "../../server/socket/socket.ts";
 import type { ClientCertificates } from "../outbound/certificates.ts";

@@ -1,5 +1,5 @@
 /**
- * Restores a shard into a running cluster, as a new group (`server/features/keyspaces/placement/restoring.ts` says when). This node
+ * Restores a shard into a running cluster, as a new group (`server/domains/keyspaces/placement/restoring.ts` says when). This node
  * makes the first replica, which is called the *seed*:
  *
  *   1. reserve    compare the copies on all nodes (`copies.ts`), and take the number of a group from the catalog
@@ -17,8 +17,8 @@ import {
   announcedEnd,
   lossObstacle,
   oldNodesObstacle,
-} from "../../server/features/keyspaces/health/copies.ts";
-import { replicasOnNodeMax } from "../../server/features/keyspaces/placement/placement.ts";
+} from "../../server/domains/keyspaces/health/copies.ts";
+import { replicasOnNodeMax } from "../../server/domains/keyspaces/placement/placement.ts";
 import {
   intactShard,
   mixedInstants,
@@ -29,12 +29,12 @@ import {
   type ReplacedShard,
   type RestoringCluster,
   type ShardSeed,
-} from "../../server/features/keyspaces/placement/restoring.ts";
+} from "../../server/domains/keyspaces/placement/restoring.ts";
 import {
   silentVoters,
   type ShardSurvey,
-} from "../../server/features/keyspaces/health/shard-survey.ts";
-import { withSpace } from "../../server/features/keyspaces/placement/topology.ts";
+} from "../../server/domains/keyspaces/health/shard-survey.ts";
+import { withSpace } from "../../server/domains/keyspaces/placement/topology.ts";
 import { must } from "../../server/base/assert.ts";
 import { configuration } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";

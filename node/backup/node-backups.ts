@@ -11,10 +11,10 @@
  *   3. The parts are read in turn, from other nodes through the relay. No part is stored here, and memory is bounded.
  */
 
-import { missingAdvice } from "../../server/features/keyspaces/placement/phrases.ts";
+import { missingAdvice } from "../../server/domains/keyspaces/placement/phrases.ts";
 import { Buffer } from "node:buffer";
 import type { Client } from "../../client/client.ts";
-import { restoreConflict } from "../../server/features/keyspaces/placement/restoring.ts";
+import { restoreConflict } from "../../server/domains/keyspaces/placement/restoring.ts";
 import { must } from "../../server/base/assert.ts";
 import { memberOf } from "../../server/raft/configuration.ts";
 import type { Relay, RelayedAnswer, RelayedRequest } from "../../server/replica/relay/relay.ts";

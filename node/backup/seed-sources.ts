@@ -1,9 +1,9 @@
 /** The sources from which a node restores a shard: an uploaded backup, a replica that it has, or no data. */
 
 import type { ShardLayout } from "../../client/wire/shard-key.ts";
-import type { SourceEnd } from "../../server/features/keyspaces/health/copies.ts";
-import { layoutPhrase } from "../../server/features/keyspaces/placement/phrases.ts";
-import { restoreConflict } from "../../server/features/keyspaces/placement/restoring.ts";
+import type { SourceEnd } from "../../server/domains/keyspaces/health/copies.ts";
+import { layoutPhrase } from "../../server/domains/keyspaces/placement/phrases.ts";
+import { restoreConflict } from "../../server/domains/keyspaces/placement/restoring.ts";
 import type { Clock } from "../../server/ports.ts";
 import type { Configuration } from "../../server/raft/configuration.ts";
 import { index, term } from "../../server/raft/entry.ts";

@@ -6,8 +6,8 @@ import type { AdmissionLimit } from "../../server/api/http/admission-limit.ts";
 import type { ResponseBudget } from "../../server/store/response-budget.ts";
 import type { Status } from "../../server/store/store.ts";
 import type { StandbyInfo } from "../../server/store/standby.ts";
-import type { Finding } from "../../server/features/keyspaces/health/findings.ts";
-import type { ScrapedQueues } from "../../server/features/jobs/queue-monitor.ts";
+import type { Finding } from "../../server/domains/keyspaces/health/findings.ts";
+import type { ScrapedQueues } from "../../server/domains/jobs/queue-monitor.ts";
 import type { Replica } from "../../server/replica/loop/replica.ts";
 import {
   counter,

@@ -6,7 +6,7 @@
  */
 
 import type { ReplicaStore, ReplicaStoreOptions } from "../../server/app/replica-store.ts";
-import type { Offer, OfferedReplica } from "../../server/features/standby/offer.ts";
+import type { Offer, OfferedReplica } from "../../server/domains/standby/offer.ts";
 import type { Replica } from "../../server/replica/loop/replica.ts";
 import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
 import { formedConfiguration, type Formed } from "../../server/replica/members/formation.ts";

@@ -6,18 +6,18 @@
 import { relative } from "node:path";
 import type { Metric } from "../../server/api/metrics/metrics.ts";
 import { ControlCopy, type ControlCopyOptions } from "../../server/app/keyspaces/control-copy.ts";
-import type { MonitoredReplica } from "../../server/features/jobs/queue-monitor.ts";
-import { ClusterKeyspaces } from "../../server/features/keyspaces/cluster-keyspaces.ts";
-import { nameOfShard } from "../../server/features/keyspaces/placement/catalog-views.ts";
-import type { Finding } from "../../server/features/keyspaces/health/findings.ts";
-import { FindingLog, findingLogMs } from "../../server/features/keyspaces/health/finding-log.ts";
+import type { MonitoredReplica } from "../../server/domains/jobs/queue-monitor.ts";
+import { ClusterKeyspaces } from "../../server/domains/keyspaces/cluster-keyspaces.ts";
+import { nameOfShard } from "../../server/domains/keyspaces/placement/catalog-views.ts";
+import type { Finding } from "../../server/domains/keyspaces/health/findings.ts";
+import { FindingLog, findingLogMs } from "../../server/domains/keyspaces/health/finding-log.ts";
 import {
   accessFindings,
   tokenUseIn,
-} from "../../server/features/keyspaces/health/token-findings.ts";
-import { standbyFindings } from "../../server/features/keyspaces/health/upkeep-findings.ts";
-import { standbysOf } from "../../server/features/standby/known-standbys.ts";
-import type { FollowedShards } from "../../server/features/standby/followed-shards.ts";
+} from "../../server/domains/keyspaces/health/token-findings.ts";
+import { standbyFindings } from "../../server/domains/keyspaces/health/upkeep-findings.ts";
+import { standbysOf } from "../../server/domains/standby/known-standbys.ts";
+import type { FollowedShards } from "../../server/domains/standby/followed-shards.ts";
 import type { SharedNetwork, Timer } from "../../server/ports.ts";
 import { must } from "../../server/base/assert.ts";
 import type { FormedReplica } from "../../server/replica/requests/status.ts";

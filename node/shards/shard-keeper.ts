@@ -2,7 +2,7 @@
 
 import { ShardStore } from "../../server/app/keyspaces/shard-store.ts";
 import type { ReplicaStoreOptions } from "../../server/app/replica-store.ts";
-import type { Offer } from "../../server/features/standby/offer.ts";
+import type { Offer } from "../../server/domains/standby/offer.ts";
 import type { ReservedSpace } from "../../storage/disk/reserved-space.ts";
 import { leadershipText } from "../../server/replica/loop/leadership.ts";
 import type { BackupSource } from "../../server/replica/requests/backups.ts";

@@ -7,9 +7,9 @@ import {
   type Metric,
   type Sample,
 } from "../../server/api/metrics/metrics.ts";
-import { isInPlace, nameOfShard } from "../../server/features/keyspaces/placement/catalog-views.ts";
-import type { Topology } from "../../server/features/keyspaces/placement/placement.ts";
-import { nodeIn } from "../../server/features/keyspaces/placement/topology.ts";
+import { isInPlace, nameOfShard } from "../../server/domains/keyspaces/placement/catalog-views.ts";
+import type { Topology } from "../../server/domains/keyspaces/placement/placement.ts";
+import { nodeIn } from "../../server/domains/keyspaces/placement/topology.ts";
 import type { Replica } from "../../server/replica/loop/replica.ts";
 import type { Replicas, KeptReplica } from "../../server/replica/shards/replicas.ts";
 import { votesOn, type Catalog, type Shard } from "../../server/state/catalog/catalog.ts";

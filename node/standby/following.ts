@@ -1,6 +1,6 @@
 /**
  * A process that runs a standby: finds the source, keeps the settings on disk, and promotes the node. A stream is in
- * `server/features/standby/standby.ts`, and `followed-shards.ts` beside it has one for each shard.
+ * `server/domains/standby/standby.ts`, and `followed-shards.ts` beside it has one for each shard.
  */
 
 import { accessToken } from "../outbound/access-token.ts";
@@ -13,14 +13,14 @@ import {
 } from "../../server/replica/members/formation.ts";
 import { must, unreachable } from "../../server/base/assert.ts";
 import { index } from "../../server/raft/entry.ts";
-import { replicasOnNodeMax } from "../../server/features/keyspaces/placement/placement.ts";
-import { FollowedShards, keyspacesWithout } from "../../server/features/standby/followed-shards.ts";
-import { keptCopyWarning } from "../../server/features/standby/kept-copies.ts";
-import { lagWarning, progressOf, shardWarning } from "../../server/features/standby/progress.ts";
-import { Reporter, type OwnState } from "../../server/features/standby/reporter.ts";
-import { SendRate } from "../../server/features/standby/send-rate.ts";
-import { SourceClock } from "../../server/features/standby/source-clock.ts";
-import { Standby } from "../../server/features/standby/standby.ts";
+import { replicasOnNodeMax } from "../../server/domains/keyspaces/placement/placement.ts";
+import { FollowedShards, keyspacesWithout } from "../../server/domains/standby/followed-shards.ts";
+import { keptCopyWarning } from "../../server/domains/standby/kept-copies.ts";
+import { lagWarning, progressOf, shardWarning } from "../../server/domains/standby/progress.ts";
+import { Reporter, type OwnState } from "../../server/domains/standby/reporter.ts";
+import { SendRate } from "../../server/domains/standby/send-rate.ts";
+import { SourceClock } from "../../server/domains/standby/source-clock.ts";
+import { Standby } from "../../server/domains/standby/standby.ts";
 import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
 import { defaultKeyspace, type Shard } from "../../server/state/catalog/catalog.ts";
 import { conflict, type Failure, type Result } from "../../server/store/failure.ts";

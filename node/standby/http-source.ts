@@ -4,15 +4,15 @@ import { keyspaceIdHeader } from "../../server/api/operations/keyspace-request.t
 import { FrameAssembler } from "../../server/replica/peers/frame.ts";
 import { decodePeerMessage } from "../../server/replica/peers/peer-codec.ts";
 import { index, type Index } from "../../server/raft/entry.ts";
-import type { Fed } from "../../server/features/standby/feed.ts";
+import type { Fed } from "../../server/domains/standby/feed.ts";
 import type {
   OpenedStream,
   Source,
   SourceStream,
   WantedCopy,
-} from "../../server/features/standby/source.ts";
-import type { OwnState } from "../../server/features/standby/reporter.ts";
-import type { SourceClock } from "../../server/features/standby/source-clock.ts";
+} from "../../server/domains/standby/source.ts";
+import type { OwnState } from "../../server/domains/standby/reporter.ts";
+import type { SourceClock } from "../../server/domains/standby/source-clock.ts";
 import type { Shard } from "../../server/state/catalog/catalog.ts";
 import type { MemberInfo } from "../../server/store/cluster.ts";
 import { fullNameOf, standbyDirectoryHeader, type SourceInfo } from "../../server/store/standby.ts";

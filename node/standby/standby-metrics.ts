@@ -7,7 +7,7 @@ import {
   type FollowerInfo,
   type StandbyInfo,
 } from "../../server/store/standby.ts";
-import type { ArchiveLag } from "../../server/features/standby/archives.ts";
+import type { ArchiveLag } from "../../server/domains/standby/archives.ts";
 
 const connected: readonly StandbyInfo["state"][] = ["following", "copying"];
 

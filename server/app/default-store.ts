@@ -1,6 +1,6 @@
 /** The store of the keyspace `default`. It has the members of the cluster, whose changes also concern the other keyspaces. */
 
-import type { ClusterKeyspaces } from "../features/keyspaces/cluster-keyspaces.ts";
+import type { ClusterKeyspaces } from "../domains/keyspaces/cluster-keyspaces.ts";
 import type { MemberChange, MembersAnswer } from "../store/cluster.ts";
 import { ReplicaStore, type ReplicaStoreOptions } from "./replica-store.ts";
 

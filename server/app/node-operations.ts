@@ -1,5 +1,5 @@
 /**
- * The paths of a node that belong to no feature. Health checks and the console's page need neither a token nor a known host,
+ * The paths of a node that belong to no domain. Health checks and the console's page need neither a token nor a known host,
  * because they say nothing about data. `openapi.ts` declares `/openapi.json`, because it reads all other declarations.
  */
 

@@ -7,7 +7,7 @@
 import type { Failure } from "../store/failure.ts";
 import type { SessionPort } from "../store/sessions.ts";
 import type { TokenOwner } from "./owned-store.ts";
-import { leaseGone, type StoreSessions } from "../features/leases/sessions.ts";
+import { leaseGone, type StoreSessions } from "../domains/leases/sessions.ts";
 
 export interface OwnedSessions extends SessionPort {
   /** Why the lease must not be used. Null if it may be. */

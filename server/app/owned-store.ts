@@ -41,7 +41,7 @@ import {
 } from "./owned-leases.ts";
 import { ownedSessions, type OwnedSessions } from "./owned-sessions.ts";
 import { withReportLimits } from "./report-limits.ts";
-import type { StoreSessions } from "../features/leases/sessions.ts";
+import type { StoreSessions } from "../domains/leases/sessions.ts";
 import { noStateHash } from "../replica/requests/status.ts";
 import type { IndexPort } from "../store/indexes.ts";
 

@@ -3,11 +3,7 @@
  * disks. Each node counts only its own requests in flight, so concurrent requests to several nodes can each use the free places.
  */
 
-import {
-  reportBytesMax,
-  reportRowsPrefix,
-  reportsMax,
-} from "../features/standby/stored-reports.ts";
+import { reportBytesMax, reportRowsPrefix, reportsMax } from "../domains/standby/stored-reports.ts";
 import { queuePrefix } from "../state/rows/hidden-rows.ts";
 import { archiveElections } from "../store/archive.ts";
 import { badRequest, conflict, notApplied, type Failure } from "../store/failure.ts";

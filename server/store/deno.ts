@@ -1,6 +1,6 @@
 /**
  * Deno KV databases: keys are lists of values, which the clients encode as bytes. The types follow the messages of the
- * clients (`server/features/deno/messages.ts`).
+ * clients (`server/domains/deno/messages.ts`).
  */
 
 import type { DenoWriteResult } from "../state/commands/deno-write.ts";

@@ -1,4 +1,4 @@
-/** The contract for managing keyspaces and the places of their replicas. `server/features/keyspaces` implements it. */
+/** The contract for managing keyspaces and the places of their replicas. `server/domains/keyspaces` implements it. */
 
 import * as v from "valibot";
 import type { NodeId } from "../raft/entry.ts";

@@ -1,4 +1,4 @@
-/** The part of the contract about standbys: nodes that follow a cluster at a distance (`server/features/standby/`). */
+/** The part of the contract about standbys: nodes that follow a cluster at a distance (`server/domains/standby/`). */
 
 import * as v from "valibot";
 import type { Index, Term } from "../raft/entry.ts";

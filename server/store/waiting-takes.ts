@@ -3,7 +3,7 @@
  * take is proposed.
  *
  * A take that is proposed right behind an add shares its replication, and gets its job. So each new job ends the wait of the
- * take that has waited longest. `server/features/jobs/job-queues.ts` has the other reasons to end a wait.
+ * take that has waited longest. `server/domains/jobs/job-queues.ts` has the other reasons to end a wait.
  */
 
 import { isWallLane, partsOfToken } from "../state/commands/job-rows.ts";

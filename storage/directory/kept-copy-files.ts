@@ -1,5 +1,5 @@
 /**
- * The kept copies of a standby (`server/features/standby/kept-copies.ts`). A directory `group-G` has its origin in the file
+ * The kept copies of a standby (`server/domains/standby/kept-copies.ts`). A directory `group-G` has its origin in the file
  * `origin`, and is renamed to `kept-group-G`.
  */
 

@@ -6,9 +6,9 @@ import { findingsText, nodeText, type Health } from "../../cmd/requests/health-t
 import {
   findingLines,
   identifiedLines,
-} from "../../server/features/keyspaces/health/finding-lines.ts";
-import type { Finding } from "../../server/features/keyspaces/health/findings.ts";
-import { upkeepWarning } from "../../server/features/keyspaces/health/upkeep-findings.ts";
+} from "../../server/domains/keyspaces/health/finding-lines.ts";
+import type { Finding } from "../../server/domains/keyspaces/health/findings.ts";
+import { upkeepWarning } from "../../server/domains/keyspaces/health/upkeep-findings.ts";
 import { nodeId } from "../../server/raft/entry.ts";
 
 const node = (id: number, more: Partial<Health> = {}): Health => {

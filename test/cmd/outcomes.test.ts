@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { runJob } from "../../cmd/requests/hold.ts";
 import { declared } from "../../server/app/operations.ts";
-import { sendEntering } from "../../server/features/leases/entering.ts";
+import { sendEntering } from "../../server/domains/leases/entering.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { rawAnswer, rawProblem, RawServer } from "../client/raw-server.ts";

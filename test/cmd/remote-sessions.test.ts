@@ -7,20 +7,20 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
 import { sendOperation, sentRequestOf } from "../../server/api/operations/sending.ts";
-import { sendEntering } from "../../server/features/leases/entering.ts";
+import { sendEntering } from "../../server/domains/leases/entering.ts";
 import {
   grantLease,
   keepLease,
   revokeLease,
   showLease,
-} from "../../server/features/leases/operations.ts";
+} from "../../server/domains/leases/operations.ts";
 import {
   proclaimValue,
   releaseLock,
   resignElection,
   showLeader,
   showLock,
-} from "../../server/features/leases/queue-operations.ts";
+} from "../../server/domains/leases/queue-operations.ts";
 import { valueOfJson } from "../../server/store/format/json-row.ts";
 import { RemoteStore } from "../../cmd/remote/remote-store.ts";
 import type { LeaderEvent } from "../../server/store/sessions.ts";

@@ -1,7 +1,7 @@
 /** Batches of jobs and transactions with jobs, with any fields: each is executed, or rejected without a change. No job loses one of its two rows. */
 
 import * as assert from "uvu/assert";
-import { JobScene } from "../server/features/jobs/job-scene.ts";
+import { JobScene } from "../server/domains/jobs/job-scene.ts";
 import type { Tape } from "./tape.ts";
 
 const odd: readonly unknown[] = [null, "", "\ud800", "1s", "-1", true, {}, [], [null], ["q/a"]];

@@ -4,7 +4,7 @@
  */
 
 import * as assert from "uvu/assert";
-import { JobScene } from "../server/features/jobs/job-scene.ts";
+import { JobScene } from "../server/domains/jobs/job-scene.ts";
 import type { Tape } from "./tape.ts";
 
 const odd: readonly unknown[] = [null, "", "\ud800", "\0", "1s", "-1", -1, 0.5, true, {}, [], [[]]];

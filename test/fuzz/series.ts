@@ -6,7 +6,7 @@ import {
   encodeSeriesCommand,
 } from "../../server/state/commands/series-codec.ts";
 import { client } from "../server/asker.ts";
-import { seriesValuesInText } from "../../server/features/series/series-body.ts";
+import { seriesValuesInText } from "../../server/domains/series/series-body.ts";
 import type { Tape } from "./tape.ts";
 
 const names = [

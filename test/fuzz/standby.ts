@@ -2,12 +2,12 @@
 
 import * as assert from "uvu/assert";
 import { index, term } from "../../server/raft/entry.ts";
-import { withoutCommitted } from "../../server/features/standby/delivery-window.ts";
+import { withoutCommitted } from "../../server/domains/standby/delivery-window.ts";
 import {
   checksumsMessage,
   readChecksums,
   readSuspended,
-} from "../../server/features/standby/checksums.ts";
+} from "../../server/domains/standby/checksums.ts";
 import { mutate } from "./mutation.ts";
 import type { Tape } from "./tape.ts";
 

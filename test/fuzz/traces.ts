@@ -1,7 +1,7 @@
 /** What another node says of an entry, damaged: it is refused, or it can be shown. */
 
 import * as assert from "uvu/assert";
-import { renderTrace } from "../../server/features/cluster/trace-operations.ts";
+import { renderTrace } from "../../server/domains/cluster/trace-operations.ts";
 import { index, nodeId, term } from "../../server/raft/entry.ts";
 import { decodeEnclosed } from "../../server/replica/loop/enclosed-message.ts";
 import { mergedTrace } from "../../server/replica/trace/merged-trace.ts";

@@ -2,7 +2,7 @@
 
 import { labOptions } from "../../lab/process/options.ts";
 import { SimDisk } from "../../lab/world/disk.ts";
-import { ClusterKeyspaces } from "../../server/features/keyspaces/cluster-keyspaces.ts";
+import { ClusterKeyspaces } from "../../server/domains/keyspaces/cluster-keyspaces.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { letAdditionsThrough } from "./shortage.ts";
 

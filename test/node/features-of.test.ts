@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { nodeConfig } from "../../node/config/node-config.ts";
 import { version } from "../../node/process/version.ts";
 import { type EmbeddedNode, startNode } from "../../node/start-node.ts";
-import { renderStatus } from "../../server/features/cluster/status-text.ts";
+import { renderStatus } from "../../server/domains/cluster/status-text.ts";
 import {
   baseline,
   featuresOfRelease,

@@ -3,11 +3,11 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Gate } from "../../server/api/access/gate.ts";
-import { DenoDatabases } from "../../server/features/deno/databases.ts";
+import { DenoDatabases } from "../../server/domains/deno/databases.ts";
 import { AcceptorHandshake } from "../../server/replica/peers/handshake.ts";
 import { PeerEncoder } from "../../server/replica/peers/peer-codec.ts";
 import { AssertionError } from "../../server/base/assert.ts";
-import { SendRate } from "../../server/features/standby/send-rate.ts";
+import { SendRate } from "../../server/domains/standby/send-rate.ts";
 import { ChangeHistory } from "../../server/replica/watch/change-history.ts";
 import { RaftLog } from "../../storage/log/raft-log.ts";
 import { scenario, type Scope } from "../e2e/scope.ts";

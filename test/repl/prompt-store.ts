@@ -20,7 +20,7 @@ import type {
   MembersAnswer,
   MemberChange,
 } from "../../server/store/cluster.ts";
-import { jobsOf } from "../../server/features/jobs/job-queues.ts";
+import { jobsOf } from "../../server/domains/jobs/job-queues.ts";
 import type { CommandStore, SendOptions, SentRequest } from "../../server/store/command-store.ts";
 import type { TraceAnswer } from "../../server/store/trace.ts";
 import { exampleTrace } from "../server/example-trace.ts";

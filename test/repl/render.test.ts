@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { renderFailure, renderCounts, renderList } from "../../repl/render/answers.ts";
-import { renderStatus } from "../../server/features/cluster/status-text.ts";
+import { renderStatus } from "../../server/domains/cluster/status-text.ts";
 import { executeLine } from "../../repl/execute/execute.ts";
 import {
   listedValueLengthMax,

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { renderSeries, seriesTable } from "../../server/features/series/series-text.ts";
+import { renderSeries, seriesTable } from "../../server/domains/series/series-text.ts";
 import { index } from "../../server/raft/entry.ts";
 
 const points = [1, 4, 0].map((sum, at) => ({

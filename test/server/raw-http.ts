@@ -16,7 +16,7 @@ import type { HttpOptions } from "../../server/api/operations/http-options.ts";
 import { listen, type Listener, type ListenOptions } from "../../server/api/http/server.ts";
 import type { Http1Limits } from "../../server/api/http/http-limits.ts";
 import { withCorsHeaders } from "../../server/api/access/web-guard.ts";
-import { Offer } from "../../server/features/standby/offer.ts";
+import { Offer } from "../../server/domains/standby/offer.ts";
 import { notStandby } from "../../server/store/standby.ts";
 import { systemClock, systemRandom } from "../../node/process/system.ts";
 import { noKeyspaces } from "../../server/store/keyspaces.ts";

@@ -11,7 +11,7 @@ const listing = "server/state/keys/listing.ts";
 const order = "server/state/commands/key-range.ts";
 const once = "server/state/keys/once.ts";
 const leases = "server/state/keys/lease-operations.ts";
-const sessions = "server/features/leases/sessions.ts";
+const sessions = "server/domains/leases/sessions.ts";
 const answers = "server/replica/requests/command-answers.ts";
 const ranges = "server/replica/requests/range-reads.ts";
 
@@ -239,7 +239,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   {
     name: "elections: whoever waits is let in at once",
     aim: "cases",
-    file: "server/features/leases/queue-wait.ts",
+    file: "server/domains/leases/queue-wait.ts",
     find: "before: before?.key ?? null, revision };",
     replace: "before: before === undefined ? null : null, revision };",
   },

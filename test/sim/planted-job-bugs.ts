@@ -20,19 +20,19 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "a get of a job trusts an old index",
     aim: "queue-losses",
-    file: "server/features/jobs/job-lookup.ts",
+    file: "server/domains/jobs/job-lookup.ts",
     find: "if (!found.ok || found.lacksStateIn === undefined) return found;",
     replace: 'if (!found.ok || id !== "") return found;',
   },
   {
     name: "an occurrence is added without a condition",
     aim: "queue-losses",
-    file: "server/features/jobs/schedules.ts",
+    file: "server/domains/jobs/schedules.ts",
     find: "[isUnchanged(state.row.key, state.row)];",
     replace: '[isUnchanged("none", null)];',
     // While the first job exists, its id keeps a second one out.
     also: {
-      file: "server/features/jobs/schedules.ts",
+      file: "server/domains/jobs/schedules.ts",
       find: "id: `${name}@${new Date(dueMs).toISOString()}`, ",
       replace: "",
     },
@@ -40,7 +40,7 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "a declaration resets the next occurrence",
     aim: "queue-crashes",
-    file: "server/features/jobs/schedules.ts",
+    file: "server/domains/jobs/schedules.ts",
     find: "return isEqual ? stored.nextMs :",
     replace: "return",
   },
@@ -98,14 +98,14 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "occurrences pile up behind a backlog",
     aim: "turn-losses",
-    file: "server/features/jobs/schedules.ts",
+    file: "server/domains/jobs/schedules.ts",
     find: "!catchUp && last.state !== null && !hasBegun(last.state)",
     replace: "false",
   },
   {
     name: "occurrences overlap although their schedule forbids it",
     aim: "turn-losses",
-    file: "server/features/jobs/schedules.ts",
+    file: "server/domains/jobs/schedules.ts",
     find: "const { name, job, overlap, catchUp, nextMs: dueMs } = schedule;",
     replace: "const { name, job, catchUp, nextMs: dueMs } = schedule, overlap = true;",
   },
@@ -140,7 +140,7 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "a retried job passes the jobs of its group",
     aim: "group-losses",
-    file: "server/features/jobs/job-moves.ts",
+    file: "server/domains/jobs/job-moves.ts",
     find: "  const { priority = 0, retryMs = retryMsDefault } = state.failure ?? {};\n",
     replace:
       "  state = { ...state, group: undefined, groupMax: undefined };\n  const { priority = 0, retryMs = retryMsDefault } = state.failure ?? {};\n",

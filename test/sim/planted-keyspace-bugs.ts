@@ -59,13 +59,13 @@ const recoveryBugs: readonly PlantedBug[] = [
   },
   {
     name: "recovery: a restore takes an older copy although a newer one answers",
-    file: "server/features/keyspaces/health/copies.ts",
+    file: "server/domains/keyspaces/health/copies.ts",
     find: "source !== null && isNewer(newest.last, source)",
     replace: "false",
   },
   {
     name: "recovery: a restore from a replica does not compare it with the other replicas",
-    file: "server/features/keyspaces/health/copies.ts",
+    file: "server/domains/keyspaces/health/copies.ts",
     find: "return compareLastEntries(last, source.last) > 0;",
     replace: "return false;",
   },
@@ -77,13 +77,13 @@ const recoveryBugs: readonly PlantedBug[] = [
   },
   {
     name: "recovery: a restore deletes a replica whose node does not answer",
-    file: "server/features/keyspaces/health/copies.ts",
+    file: "server/domains/keyspaces/health/copies.ts",
     find: "  if (unknown.length === 0) return null;\n",
     replace: "  return null;\n",
   },
 ];
 
-const plan = "server/features/keyspaces/repair/repair-plan.ts";
+const plan = "server/domains/keyspaces/repair/repair-plan.ts";
 
 const repairBugs: readonly PlantedBug[] = [
   {
@@ -112,7 +112,7 @@ const repairBugs: readonly PlantedBug[] = [
   },
   {
     name: "repair: short absences add up",
-    file: "server/features/keyspaces/repair/absences.ts",
+    file: "server/domains/keyspaces/repair/absences.ts",
     find: "return { downMs: null, probationMs:",
     replace: "return { downMs: before, probationMs:",
   },

@@ -161,10 +161,10 @@ export const regressions: readonly Regression[] = [
   },
   {
     name: "a retry overwrites a job with the same id",
-    file: "server/features/jobs/job-moves.ts",
+    file: "server/domains/jobs/job-moves.ts",
     find: "[...conditions, isFree]",
     replace: "conditions",
-    testFile: "test/server/features/jobs/job-rows.test.ts",
+    testFile: "test/server/domains/jobs/job-rows.test.ts",
     testName: "a retry does not overwrite a job that gets the same id just before its write",
   },
   {

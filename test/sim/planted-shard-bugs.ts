@@ -11,7 +11,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: "a node resumes only the first shard of a watch, and begins the others anew",
-    file: "server/features/keys/merged-watch.ts",
+    file: "server/domains/keys/merged-watch.ts",
     find: "const since = this.#revisions[shard];",
     replace: "const since = shard === 0 ? this.#revisions[shard] : undefined;",
   },

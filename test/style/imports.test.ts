@@ -147,7 +147,7 @@ const table: readonly Rule[] = [
  */
 const layers = [
   ["app"],
-  ["features"],
+  ["domains"],
   ["api", "replica"],
   ["store", ""],
   ["state", "protocol"],
@@ -155,11 +155,11 @@ const layers = [
   ["base"],
 ];
 
-/** The layer of a file of the server. Each feature counts as a part of its own. */
+/** The layer of a file of the server. Each domain counts as a part of its own. */
 function layerOf(path: string): { depth: number; part: string } {
-  const [, layer = "", feature] = posix.dirname(path).split("/");
+  const [, layer = "", domain] = posix.dirname(path).split("/");
   const depth = layers.findIndex((names) => names.includes(layer));
-  return { depth, part: layer === "features" ? `features/${feature}` : layer };
+  return { depth, part: layer === "domains" ? `domains/${domain}` : layer };
 }
 
 /** Each import of a file of the server that points upwards or sideways, as a line to print. */
@@ -345,7 +345,7 @@ test("the layers of the server import each other in one direction", () => {
     ["server/socket/bun.ts", "../api/http/server.ts"],
     ["server/api/query.ts", "../replica/loop/replica.ts"],
     ["server/replica/loop/replica.ts", "../../api/query.ts"],
-    ["server/features/jobs/operations.ts", "../keys/key.ts"],
+    ["server/domains/jobs/operations.ts", "../keys/key.ts"],
     ["server/state/machines.ts", "../limits.ts"],
   ] as const) {
     assert.is(layerViolations({ path, text: `import "${specifier}";` }).length, 1, path);

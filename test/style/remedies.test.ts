@@ -17,7 +17,7 @@ const scenes = readdirSync(join(root, "test/e2e"))
   .join("\n");
 
 test("the table of remedies has one row for each cause", () => {
-  const source = textOf("server/features/keyspaces/health/findings.ts");
+  const source = textOf("server/domains/keyspaces/health/findings.ts");
   const causes = quotedIn(/type FindingCause =([^;]+);/.exec(source)?.[1]);
   assert.ok(causes.length > 0);
   assert.equal(rows.map(({ cause }) => cause).sort(), causes.sort());

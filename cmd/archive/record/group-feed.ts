@@ -8,8 +8,8 @@
 
 import { crc32 } from "node:zlib";
 import { StartError } from "../../../node/process/exit.ts";
-import type { Fed } from "../../../server/features/standby/feed.ts";
-import type { OpenedStream, SourceStream } from "../../../server/features/standby/source.ts";
+import type { Fed } from "../../../server/domains/standby/feed.ts";
+import type { OpenedStream, SourceStream } from "../../../server/domains/standby/source.ts";
 import { entryBytes, type LogEntry } from "../../../server/raft/entry.ts";
 import { crc32After } from "../../../server/base/checksum.ts";
 import { placeOfBase, type ArchiveBase, type FeedState } from "../read/format.ts";

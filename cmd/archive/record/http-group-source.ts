@@ -13,7 +13,7 @@ import {
   type SourceProblem,
 } from "../../../node/standby/http-source.ts";
 import { must } from "../../../server/base/assert.ts";
-import type { OpenedStream } from "../../../server/features/standby/source.ts";
+import type { OpenedStream } from "../../../server/domains/standby/source.ts";
 import { index, term } from "../../../server/raft/entry.ts";
 import { defaultKeyspace } from "../../../server/state/catalog/catalog.ts";
 import { BackupReader } from "../../../storage/snapshots/backup-file.ts";

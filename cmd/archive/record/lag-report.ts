@@ -7,14 +7,14 @@ import { HttpTransport } from "../../../node/outbound/http-transport.ts";
 import { exitCodeOf, StartError } from "../../../node/process/exit.ts";
 import { sendOperation } from "../../../server/api/operations/sending.ts";
 import { decodeJson } from "../../../server/base/json.ts";
-import { enterOperations } from "../../../server/features/leases/entering.ts";
+import { enterOperations } from "../../../server/domains/leases/entering.ts";
 import {
   listElections,
   proclaimValue,
   resignElection,
   showLeader,
-} from "../../../server/features/leases/queue-operations.ts";
-import { showStandby } from "../../../server/features/standby/operations.ts";
+} from "../../../server/domains/leases/queue-operations.ts";
+import { showStandby } from "../../../server/domains/standby/operations.ts";
 import { objectOf, shaped } from "../../../server/protocol/peer-json.ts";
 import {
   archiveElections,

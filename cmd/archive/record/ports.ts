@@ -3,7 +3,7 @@
 import { StartError } from "../../../node/process/exit.ts";
 import type { Log } from "../../../node/process/log.ts";
 import type { NamedShard } from "../../../node/standby/http-source.ts";
-import type { OpenedStream } from "../../../server/features/standby/source.ts";
+import type { OpenedStream } from "../../../server/domains/standby/source.ts";
 import type { Clock } from "../../../server/ports.ts";
 import type { ArchiveReport, SourceState } from "../../../server/store/archive.ts";
 import type { Disk } from "../../../storage/disk/disk.ts";

@@ -10,7 +10,7 @@
  * The stored key is a timed key again, so the keys of the steps of a request stay in time order too.
  *
  * A retry must get the same stored key on every node, also on one that lags. So the stored key depends only on the name and
- * the key, and never on a feature.
+ * the key, and never on a domain.
  */
 
 import { createHash } from "node:crypto";

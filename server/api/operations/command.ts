@@ -1,5 +1,5 @@
 /**
- * The declarations of features: operations, and the commands that send them. The prompt, the commands of a shell, their help
+ * The declarations of domains: operations, and the commands that send them. The prompt, the commands of a shell, their help
  * and their completion read the commands (`repl/parse/usage.ts`).
  *
  * Most commands send one request, and stand inside the declaration of their operation. `ownCommand` declares the others.
@@ -173,7 +173,7 @@ function commandOf(
   };
 }
 
-/** The order of a feature's list is that of its commands in the help, and that of its methods in `Allow`. */
+/** The order of a domain's list is that of its commands in the help, and that of its methods in `Allow`. */
 export type Declaration = HttpOperation | DeclaredCommand | Family | PathPrefix;
 
 export function sortedDeclarations(declarations: readonly Declaration[]) {

@@ -1,4 +1,4 @@
-/** The fields that several features have. */
+/** The fields that several domains have. */
 
 import { Buffer } from "node:buffer";
 import * as v from "valibot";

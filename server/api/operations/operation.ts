@@ -12,8 +12,8 @@
  *        ├── description.ts       describes it in `/openapi.json`
  *        └── command.ts           the command at the prompt and in a shell, which sends a request (`sending.ts`)
  *
- * Each feature lists its declarations in `server/features/NAME/operations.ts`, and `server/app/operations.ts` lists the
- * features. Rights are not declared here: `run` gets a port that allows only what the token of the request does.
+ * Each domain lists its declarations in `server/domains/NAME/operations.ts`, and `server/app/operations.ts` lists the
+ * domains. Rights are not declared here: `run` gets a port that allows only what the token of the request does.
  */
 
 import type * as v from "valibot";

@@ -8,7 +8,7 @@
  *     merged-page.ts    makes one page of a listing
  *     large-pages.ts    limits the memory of a merged page
  *     merged-count.ts   adds up the counts
- *     merged-watch.ts   makes one stream of changes (`server/features/keys/`)
+ *     merged-watch.ts   makes one stream of changes (`server/domains/keys/`)
  *
  * An operation takes part by its `overShards`. If one shard fails, the request fails and names this shard. A merged answer
  * is not of one instant, so it has the revision of each shard.

@@ -1,6 +1,6 @@
 /** Why a request has not reached a replica of its keyspace, as clients see it. */
 
-import { missingAdvice } from "../../features/keyspaces/placement/phrases.ts";
+import { missingAdvice } from "../../domains/keyspaces/placement/phrases.ts";
 import type { ShardLayout } from "../../../client/wire/shard-key.ts";
 import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import { mayStillHappen, staleFailure, type Failure } from "../../store/failure.ts";

@@ -44,8 +44,8 @@ import type { Answering, Arrived, OperationAnswer } from "../../api/operations/o
 import type { Resource } from "../../api/operations/routes.ts";
 import type { AllShards } from "../../api/operations/shard-concern.ts";
 import { withHeaders } from "../../api/operations/with-headers.ts";
-import { showingMap, showShardMap } from "../../features/keyspaces/shard-map.ts";
-import { callObject } from "../../features/objects/operations.ts";
+import { showingMap, showShardMap } from "../../domains/keyspaces/shard-map.ts";
+import { callObject } from "../../domains/objects/operations.ts";
 import type { Limits } from "../../limits.ts";
 import type { Network, Random } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";

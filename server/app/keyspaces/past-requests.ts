@@ -12,8 +12,8 @@
 import { isPlainKeyPath } from "../../store/format/key-path.ts";
 import type { Answering, Arrived, OperationAnswer } from "../../api/operations/operation.ts";
 import type { Resource } from "../../api/operations/routes.ts";
-import { keyHistory } from "../../features/keys/key-history.ts";
-import { getOperation } from "../../features/keys/key.ts";
+import { keyHistory } from "../../domains/keys/key-history.ts";
+import { getOperation } from "../../domains/keys/key.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Replica } from "../../replica/loop/replica.ts";
 import type { RelayedRequest, RelayResult } from "../../replica/relay/relay.ts";

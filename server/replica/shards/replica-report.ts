@@ -195,7 +195,7 @@ type LeaderExpiry = Replica["expiryState"] | null;
 
 /**
  * The faults of a replica that only its own node can find. The report of a replica lists the conditions that hold, and
- * `server/features/keyspaces/health/findings.ts` turns them into findings. Reports carry these names, so a name never changes.
+ * `server/domains/keyspaces/health/findings.ts` turns them into findings. Reports carry these names, so a name never changes.
  */
 const checks = {
   /** The watermark grows with the replica, so the replicas on one disk can differ in this. */

@@ -20,7 +20,7 @@
  * Formed replicas start without the catalog, so shards elect and commit while group 0 has no majority.
  *
  * A standby takes none of these steps. It opens and deletes the replicas of its source's shards itself
- * (`server/features/standby/followed-shards.ts`).
+ * (`server/domains/standby/followed-shards.ts`).
  */
 
 import type { PeerMessage } from "../../protocol/peer-message.ts";

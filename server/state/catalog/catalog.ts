@@ -21,20 +21,20 @@
  * The parts around the catalog:
  *
  * - Placement: an operator's command becomes a function from one catalog to the next
- *   (`server/features/keyspaces/placement/decisions.ts`).
+ *   (`server/domains/keyspaces/placement/decisions.ts`).
  * - Replicas: each node makes, starts and deletes its directories, and records them (`server/replica/shards/replicas.ts`).
  * - Leaders: in every group, the leader leaves a sick node, and stays away for a growing time
  *   (`server/replica/loop/leader-choice.ts`).
  * - Steering: the leader of a shard adds, promotes and removes replicas until it has the wanted ones
  *   (`server/replica/shards/steering.ts`).
  * - Health: one report of each replica, also of group 0, gives the findings, `/safez` and the alerts
- *   (`server/features/keyspaces/health/health.ts`).
+ *   (`server/domains/keyspaces/health/health.ts`).
  * - Self-repair: the leader of group 0 wants other nodes for the replicas and the vote of a node that stays down
- *   (`server/features/keyspaces/repair/self-repair.ts`).
+ *   (`server/domains/keyspaces/repair/self-repair.ts`).
  * - Requests: find the keyspace of a path, the shard of its keys, and a replica
  *   (`server/app/keyspaces/keyspace-requests.ts`).
  * - Standby: has one replica of each followed shard, which the catalog names only after a promotion
- *   (`server/features/standby/followed-shards.ts`).
+ *   (`server/domains/standby/followed-shards.ts`).
  */
 
 import { revisionsOfShard } from "../../../client/wire/shard-key.ts";

@@ -2,7 +2,7 @@
  * A *dormant* schedule waits until its last occurrence has left the queue, or until there is space. Its key has a later time than
  * its next occurrence. So it is not due, and costs exchanges and waiting workers nothing.
  *
- * A node makes a schedule dormant (`server/features/jobs/schedules.ts`). The state machine releases it in the entry that removes the
+ * A node makes a schedule dormant (`server/domains/jobs/schedules.ts`). The state machine releases it in the entry that removes the
  * last occurrence, whichever command that is.
  */
 

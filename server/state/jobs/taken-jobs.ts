@@ -5,7 +5,7 @@
  * command has written the state of the job. The key is `\0taken/QUEUE\0TIME-ID`, and the value is the token.
  *
  * A job that was taken before the limit was set gets its row when its state is written again. The request that sets the
- * limit does that (`server/features/jobs/job-concurrency.ts`).
+ * limit does that (`server/domains/jobs/job-concurrency.ts`).
  */
 
 import { decodeJson } from "../../base/json.ts";

@@ -12,7 +12,7 @@ import { plainTargetOf } from "./keyspace-path.ts";
 
 export const keyPathPrefix = "/v1/kv/";
 
-/** Followed by a base and a key (see `server/features/keys/unstorage.ts`). */
+/** Followed by a base and a key (see `server/domains/keys/unstorage.ts`). */
 export const basePathPrefix = "/v1/unstorage/";
 
 /** Whether `target` names a key, or a folder of keys. */

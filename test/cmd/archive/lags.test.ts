@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { isHousekeeping } from "../../../cmd/archive/read/housekeeping.ts";
 import { archiveMetrics } from "../../../node/standby/standby-metrics.ts";
 import { metricsText } from "../../../server/api/metrics/metrics.ts";
-import { archiveLagsOf, lagOf } from "../../../server/features/standby/archives.ts";
+import { archiveLagsOf, lagOf } from "../../../server/domains/standby/archives.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { frameCommand, machineNumbers } from "../../../server/state/commands/command-header.ts";
 import { encodeIndexCommand, indexSlices } from "../../../server/state/commands/field-index.ts";

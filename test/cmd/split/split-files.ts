@@ -9,7 +9,7 @@ import { splitBackup } from "../../../cmd/split/split.ts";
 import { MapRequests } from "../../../lab/state/map-requests.ts";
 import { MapRows } from "../../../lab/state/map-rows.ts";
 import { must } from "../../../server/base/assert.ts";
-import type { RestoreValues } from "../../../server/features/keyspaces/restore-operations.ts";
+import type { RestoreValues } from "../../../server/domains/keyspaces/restore-operations.ts";
 import { configuration } from "../../../server/raft/configuration.ts";
 import { index, nodeId, term, type LogEntry } from "../../../server/raft/entry.ts";
 import { frameCommand, machineNumbers } from "../../../server/state/commands/command-header.ts";

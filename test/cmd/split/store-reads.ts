@@ -9,7 +9,7 @@ import {
   type ShardLayout,
 } from "../../../client/wire/shard-key.ts";
 import { must } from "../../../server/base/assert.ts";
-import { planOf } from "../../../server/features/series/plan.ts";
+import { planOf } from "../../../server/domains/series/plan.ts";
 import type { ExpiredResult, ListResult } from "../../../server/state/commands/command.ts";
 import { encodeIndexCommand } from "../../../server/state/commands/field-index.ts";
 import { prefixRange } from "../../../server/state/commands/key-range.ts";

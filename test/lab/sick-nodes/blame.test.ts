@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import type { KeyspaceCluster } from "../../../lab/keyspace-cluster.ts";
 import type { Lab } from "../../../lab/lab.ts";
 import { must } from "../../../server/base/assert.ts";
-import { detailsReply } from "../../../server/features/keyspaces/keyspace-text.ts";
+import { detailsReply } from "../../../server/domains/keyspaces/keyspace-text.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { sicknessText } from "../../../server/replica/condition/sickness.ts";
 import { checkOn, processOf, serverOf, tell, writeUntil } from "./scene.ts";

@@ -12,7 +12,7 @@ import { recover } from "../../../cmd/directory/recover.ts";
 import {
   restoreEach,
   type sendRestore,
-} from "../../../server/features/keyspaces/restore-operations.ts";
+} from "../../../server/domains/keyspaces/restore-operations.ts";
 import { must } from "../../../server/base/assert.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { scenario, shared } from "../../e2e/scope.ts";

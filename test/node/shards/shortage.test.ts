@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { connect, KvError, type Client } from "../../../client/client.ts";
 import { jsonOf } from "../../../client/requests/reply.ts";
 import { object, serve } from "../../../node/service/service.ts";
-import { detailsReply } from "../../../server/features/keyspaces/keyspace-text.ts";
+import { detailsReply } from "../../../server/domains/keyspaces/keyspace-text.ts";
 import { must } from "../../../server/base/assert.ts";
 import type { KeyspaceDetails } from "../../../server/store/keyspaces.ts";
 import { jobToken, rowsOfJob } from "../../../server/state/commands/job-rows.ts";

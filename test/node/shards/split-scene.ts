@@ -5,7 +5,7 @@ import { backup } from "../../../cmd/directory/backup.ts";
 import type { KeyspaceUpload } from "../../../cmd/directory/keyspace-upload.ts";
 import { restoreSplit } from "../../../cmd/split/split.ts";
 import type { EmbeddedNodeOptions } from "../../../node/options.ts";
-import type { RestoreValues } from "../../../server/features/keyspaces/restore-operations.ts";
+import type { RestoreValues } from "../../../server/domains/keyspaces/restore-operations.ts";
 import type { Scope } from "../../e2e/scope.ts";
 import { endpointOf, loneNode } from "./backup-scene.ts";
 import { freeMember, typeAt } from "./managed-nodes.ts";

@@ -11,7 +11,7 @@ import type { KeyspaceUpload } from "../../../cmd/directory/keyspace-upload.ts";
 import type { ChildFile } from "../../../cmd/split/parent-split.ts";
 import type { SplitPlan } from "../../../cmd/split/split-plan.ts";
 import { SplitTarget } from "../../../cmd/split/split-target.ts";
-import { unfinishedRestoreAdvice } from "../../../server/features/keyspaces/placement/phrases.ts";
+import { unfinishedRestoreAdvice } from "../../../server/domains/keyspaces/placement/phrases.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { refusalOf } from "./backup-scene.ts";

@@ -6,9 +6,9 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { HttpSource, type HttpSourceOptions } from "../../../node/standby/http-source.ts";
 import { index, term } from "../../../server/raft/entry.ts";
-import type { Fed } from "../../../server/features/standby/feed.ts";
-import type { OpenedStream } from "../../../server/features/standby/source.ts";
-import { streamBodyOf } from "../../../server/features/standby/offer.ts";
+import type { Fed } from "../../../server/domains/standby/feed.ts";
+import type { OpenedStream } from "../../../server/domains/standby/source.ts";
+import { streamBodyOf } from "../../../server/domains/standby/offer.ts";
 
 const clusterId = "c".repeat(32);
 const described = { clusterId, revision: 9, members: [], directories: [], isLeader: false };

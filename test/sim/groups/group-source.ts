@@ -2,8 +2,8 @@
 
 import type { GroupCluster } from "../../../lab/groups/group-cluster.ts";
 import type { GroupProcess, SimReplica } from "../../../lab/groups/group-process.ts";
-import { Followers, type FollowerStream } from "../../../server/features/standby/followers.ts";
-import type { OpenedStream, Source } from "../../../server/features/standby/source.ts";
+import { Followers, type FollowerStream } from "../../../server/domains/standby/followers.ts";
+import type { OpenedStream, Source } from "../../../server/domains/standby/source.ts";
 import type { Result } from "../../../server/store/failure.ts";
 
 type Enter = (run: () => void) => void;

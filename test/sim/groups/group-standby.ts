@@ -8,8 +8,8 @@
 import type { GroupCluster, GroupNode } from "../../../lab/groups/group-cluster.ts";
 import type { GroupProcess } from "../../../lab/groups/group-process.ts";
 import type { GroupWorld } from "../../../lab/groups/group-world.ts";
-import { FollowedShards } from "../../../server/features/standby/followed-shards.ts";
-import { Standby } from "../../../server/features/standby/standby.ts";
+import { FollowedShards } from "../../../server/domains/standby/followed-shards.ts";
+import { Standby } from "../../../server/domains/standby/standby.ts";
 import type { Shard } from "../../../server/state/catalog/catalog.ts";
 import { must } from "../../../server/base/assert.ts";
 import { nodePath } from "../../../lab/process/directories.ts";

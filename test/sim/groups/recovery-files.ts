@@ -13,7 +13,7 @@ import {
   type SeedSource,
 } from "../../../node/backup/seed-sources.ts";
 import { must } from "../../../server/base/assert.ts";
-import { restoreConflict } from "../../../server/features/keyspaces/placement/restoring.ts";
+import { restoreConflict } from "../../../server/domains/keyspaces/placement/restoring.ts";
 import type { NodeId } from "../../../server/raft/entry.ts";
 import { beginSeed, fillState } from "../../../storage/directory/group-making.ts";
 import { ReservedSpace } from "../../../storage/disk/reserved-space.ts";

@@ -1,6 +1,6 @@
 /** Every kind of read at its largest size, and the data that it reads. */
 
-import { encodeProtobuf } from "../../../server/features/deno/protobuf.ts";
+import { encodeProtobuf } from "../../../server/domains/deno/protobuf.ts";
 import { keyBytesMax, valueBytesMax } from "../../../server/state/commands/row.ts";
 import { denoValueBytesMax } from "../../../server/state/commands/deno-write.ts";
 import type { CrowdRequest } from "./crowd.ts";

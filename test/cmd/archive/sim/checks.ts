@@ -10,7 +10,7 @@ import { withRebuiltState } from "../../../../cmd/archive/restore/rebuild.ts";
 import type { RestoreTarget } from "../../../../cmd/archive/restore/target.ts";
 import { claim } from "../../../../lab/world/trace.ts";
 import { must } from "../../../../server/base/assert.ts";
-import { lagOf } from "../../../../server/features/standby/archives.ts";
+import { lagOf } from "../../../../server/domains/standby/archives.ts";
 import { hashesText } from "../../../../server/store/archive.ts";
 import { NodeDisk } from "../../../../storage/disk/node-disk.ts";
 import { BackupParts } from "../../../../cmd/directory/backup-parts.ts";

@@ -8,7 +8,7 @@ import { SimDisk } from "../../../../lab/world/disk.ts";
 import type { SeededRandom } from "../../../../lab/world/random.ts";
 import type { SimTime } from "../../../../lab/world/time.ts";
 import { StartError } from "../../../../node/process/exit.ts";
-import type { Fed } from "../../../../server/features/standby/feed.ts";
+import type { Fed } from "../../../../server/domains/standby/feed.ts";
 import { replaceFile } from "../../../../storage/disk/disk.ts";
 import { clusterId, type SimCluster } from "./cluster.ts";
 import type { SimKeys } from "./keys.ts";

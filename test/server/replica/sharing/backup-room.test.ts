@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { backupFindings } from "../../../../server/features/keyspaces/health/backup-findings.ts";
+import { backupFindings } from "../../../../server/domains/keyspaces/health/backup-findings.ts";
 import { defaultLimits, type Limits } from "../../../../server/limits.ts";
 import type { BackupMaking } from "../../../../server/ports.ts";
 import { nodeId } from "../../../../server/raft/entry.ts";

@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { must } from "../../../../server/base/assert.ts";
 import { CopySlices } from "../../../../server/base/copy-slices.ts";
 import type { Limits } from "../../../../server/limits.ts";
-import { Copies, CopyFeed } from "../../../../server/features/standby/copy-feed.ts";
+import { Copies, CopyFeed } from "../../../../server/domains/standby/copy-feed.ts";
 import type { SnapshotStore } from "../../../../server/ports.ts";
 import { index } from "../../../../server/raft/entry.ts";
 import { TestTime } from "../../../test-time.ts";

@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { must } from "../../../../server/base/assert.ts";
-import { planOf } from "../../../../server/features/series/plan.ts";
+import { planOf } from "../../../../server/domains/series/plan.ts";
 import { prefixRange } from "../../../../server/state/commands/key-range.ts";
 import { bucketOf } from "../../../../server/state/commands/series.ts";
 import { treeLimits } from "../../../../server/state/series/pending-values.ts";

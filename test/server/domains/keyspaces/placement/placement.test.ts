@@ -9,7 +9,7 @@ import {
   withReplicasBalanced,
   withReplicasPlaced,
   type PlacementNode,
-} from "../../../../../server/features/keyspaces/placement/placement.ts";
+} from "../../../../../server/domains/keyspaces/placement/placement.ts";
 import { nodeId } from "../../../../../server/raft/entry.ts";
 import {
   emptyCatalog,

@@ -3,14 +3,14 @@
 import { defaultLimits } from "../../../../server/limits.ts";
 import { must } from "../../../../server/base/assert.ts";
 import type { Index, NodeId } from "../../../../server/raft/entry.ts";
-import type { Fed } from "../../../../server/features/standby/feed.ts";
-import { Followers, type FollowerStream } from "../../../../server/features/standby/followers.ts";
+import type { Fed } from "../../../../server/domains/standby/feed.ts";
+import { Followers, type FollowerStream } from "../../../../server/domains/standby/followers.ts";
 import type {
   OpenedStream,
   Source,
   SourceStream,
   WantedCopy,
-} from "../../../../server/features/standby/source.ts";
+} from "../../../../server/domains/standby/source.ts";
 import type { Result } from "../../../../server/store/failure.ts";
 import type { FollowerChange, FollowerInfo } from "../../../../server/store/standby.ts";
 import { Watches } from "../../../../server/replica/watch/watches.ts";

@@ -9,11 +9,11 @@ import {
   withNewKeyspace,
   withoutFormerMembers,
   withSettings,
-} from "../../../../../server/features/keyspaces/placement/decisions.ts";
+} from "../../../../../server/domains/keyspaces/placement/decisions.ts";
 import {
   replicasOnNodeMax,
   type Topology,
-} from "../../../../../server/features/keyspaces/placement/placement.ts";
+} from "../../../../../server/domains/keyspaces/placement/placement.ts";
 import { nodeId } from "../../../../../server/raft/entry.ts";
 import type { CatalogAnswer } from "../../../../../server/replica/shards/catalog-access.ts";
 import { emptyCatalog, type Catalog } from "../../../../../server/state/catalog/catalog.ts";

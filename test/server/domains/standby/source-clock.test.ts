@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { SourceClock } from "../../../../server/features/standby/source-clock.ts";
+import { SourceClock } from "../../../../server/domains/standby/source-clock.ts";
 
 test("a slow link and a suspend are no difference, and a real one is logged once", () => {
   const now = { monotonicMs: 0, offsetMs: 1e12 };

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { untilMoved } from "../../../../server/features/keyspaces/progress.ts";
+import { untilMoved } from "../../../../server/domains/keyspaces/progress.ts";
 import type { Failure } from "../../../../server/store/failure.ts";
 
 const move = (keyspace: string, obstacle: string | null = null) => ({

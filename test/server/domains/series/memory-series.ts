@@ -6,7 +6,7 @@ import { answerQuery } from "../../../../server/state/answer-query.ts";
 import { runSeriesCommand } from "../../../../server/state/series/series.ts";
 import { must } from "../../../../server/base/assert.ts";
 import type { Index } from "../../../../server/raft/entry.ts";
-import { ReplicaSeries } from "../../../../server/features/series/replica-series.ts";
+import { ReplicaSeries } from "../../../../server/domains/series/replica-series.ts";
 import type { SeriesReading } from "../../../../server/store/series.ts";
 import { smallTree } from "../../state/series/drawn-series.ts";
 

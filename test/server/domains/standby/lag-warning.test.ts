@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { lagWarning } from "../../../../server/features/standby/progress.ts";
+import { lagWarning } from "../../../../server/domains/standby/progress.ts";
 
 test("a promotion names only the shards that lack entries", () => {
   const shards = [0, 1_183].map((lagEntries, shard) => ({ keyspace: "bank", shard, lagEntries }));

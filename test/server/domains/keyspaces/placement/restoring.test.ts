@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { replacedShard } from "../../../../../server/features/keyspaces/placement/restoring.ts";
+import { replacedShard } from "../../../../../server/domains/keyspaces/placement/restoring.ts";
 import { nodeId } from "../../../../../server/raft/entry.ts";
 import {
   emptyCatalog,

@@ -10,7 +10,7 @@ import {
   QueueMonitor,
   unscrapedMsMax,
   type MonitoredReplica,
-} from "../../../../server/features/jobs/queue-monitor.ts";
+} from "../../../../server/domains/jobs/queue-monitor.ts";
 import { dueKey, jobToken } from "../../../../server/state/commands/job-rows.ts";
 import { TestTime } from "../../../test-time.ts";
 import { JobScene } from "./job-scene.ts";

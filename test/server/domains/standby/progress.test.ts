@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { shardWarning } from "../../../../server/features/standby/progress.ts";
+import { shardWarning } from "../../../../server/domains/standby/progress.ts";
 import { index } from "../../../../server/raft/entry.ts";
 import type { FollowedShardInfo } from "../../../../server/store/standby.ts";
 

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { SendRate } from "../../../../server/features/standby/send-rate.ts";
+import { SendRate } from "../../../../server/domains/standby/send-rate.ts";
 import { must } from "../../../../server/base/assert.ts";
 import { configuration } from "../../../../server/raft/configuration.ts";
 import type { SimulatedNodes } from "../../nodes-scene.ts";

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { closedSentinel, tokenQueue } from "../../../../server/api/access/token-table.ts";
 import { transactionOf } from "../../../../server/state/commands/transaction.ts";
-import { StoreSessionLists } from "../../../../server/features/leases/session-lists.ts";
+import { StoreSessionLists } from "../../../../server/domains/leases/session-lists.ts";
 import { asJson, client } from "../../asker.ts";
 
 function scene() {

@@ -2,12 +2,12 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { FindingLog } from "../../../../../server/features/keyspaces/health/finding-log.ts";
+import { FindingLog } from "../../../../../server/domains/keyspaces/health/finding-log.ts";
 import {
   certificateWarningOf,
   upkeepWarning,
-} from "../../../../../server/features/keyspaces/health/upkeep-findings.ts";
-import { tokenFindings } from "../../../../../server/features/keyspaces/health/token-findings.ts";
+} from "../../../../../server/domains/keyspaces/health/upkeep-findings.ts";
+import { tokenFindings } from "../../../../../server/domains/keyspaces/health/token-findings.ts";
 
 const dayMs = 86_400_000;
 const nowMs = Date.UTC(2030, 0);

@@ -2,18 +2,18 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Absences } from "../../../../../server/features/keyspaces/repair/absences.ts";
-import { withMovesCancelled } from "../../../../../server/features/keyspaces/placement/cancelling.ts";
-import { repairFindings } from "../../../../../server/features/keyspaces/repair/repair-findings.ts";
+import { Absences } from "../../../../../server/domains/keyspaces/repair/absences.ts";
+import { withMovesCancelled } from "../../../../../server/domains/keyspaces/placement/cancelling.ts";
+import { repairFindings } from "../../../../../server/domains/keyspaces/repair/repair-findings.ts";
 import {
   planRepair,
   type RepairSources,
-} from "../../../../../server/features/keyspaces/repair/repair-plan.ts";
+} from "../../../../../server/domains/keyspaces/repair/repair-plan.ts";
 import {
   SelfRepair,
   type SelfRepairOptions,
-} from "../../../../../server/features/keyspaces/repair/self-repair.ts";
-import { planVotes } from "../../../../../server/features/keyspaces/repair/vote-plan.ts";
+} from "../../../../../server/domains/keyspaces/repair/self-repair.ts";
+import { planVotes } from "../../../../../server/domains/keyspaces/repair/vote-plan.ts";
 import { configuration, voters } from "../../../../../server/raft/configuration.ts";
 import { nodeId } from "../../../../../server/raft/entry.ts";
 import { changed, nextStep } from "../../../../../server/replica/members/member-change.ts";

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { shardOfKey } from "../../../../../client/wire/shard-key.ts";
-import { skewOf } from "../../../../../server/features/keyspaces/health/skew.ts";
+import { skewOf } from "../../../../../server/domains/keyspaces/health/skew.ts";
 import { nodeId } from "../../../../../server/raft/entry.ts";
 import type { KeyspaceDetails } from "../../../../../server/store/keyspaces.ts";
 

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Reporter, type OwnState } from "../../../../server/features/standby/reporter.ts";
+import { Reporter, type OwnState } from "../../../../server/domains/standby/reporter.ts";
 
 const idle = { cancel() {} };
 

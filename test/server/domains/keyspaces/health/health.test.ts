@@ -2,29 +2,29 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { keyspaceInfo } from "../../../../../server/features/keyspaces/placement/catalog-views.ts";
-import { defaultSurvey } from "../../../../../server/features/keyspaces/health/default-survey.ts";
-import { findingLines } from "../../../../../server/features/keyspaces/health/finding-lines.ts";
+import { keyspaceInfo } from "../../../../../server/domains/keyspaces/placement/catalog-views.ts";
+import { defaultSurvey } from "../../../../../server/domains/keyspaces/health/default-survey.ts";
+import { findingLines } from "../../../../../server/domains/keyspaces/health/finding-lines.ts";
 import {
   absenceFindings,
   findingsIn,
-} from "../../../../../server/features/keyspaces/health/findings.ts";
-import { detailsReply } from "../../../../../server/features/keyspaces/keyspace-text.ts";
+} from "../../../../../server/domains/keyspaces/health/findings.ts";
+import { detailsReply } from "../../../../../server/domains/keyspaces/keyspace-text.ts";
 import {
   laggingNodes,
   MemberReadiness,
-} from "../../../../../server/features/keyspaces/health/member-readiness.ts";
+} from "../../../../../server/domains/keyspaces/health/member-readiness.ts";
 import {
   fragileShards,
   stoppableNodes,
-} from "../../../../../server/features/keyspaces/health/stop-safety.ts";
+} from "../../../../../server/domains/keyspaces/health/stop-safety.ts";
 import {
   keyspaceDetails,
   pendingLeaders,
   pendingMoves,
   shardInfo,
   type ShardSurvey,
-} from "../../../../../server/features/keyspaces/health/shard-survey.ts";
+} from "../../../../../server/domains/keyspaces/health/shard-survey.ts";
 import { must } from "../../../../../server/base/assert.ts";
 import { nodeId, type NodeId } from "../../../../../server/raft/entry.ts";
 import type { ReplicaReport } from "../../../../../server/replica/shards/replica-report.ts";
