@@ -13,7 +13,7 @@ import {
   type Catalog,
   type Shard,
 } from "../server/state/catalog/catalog.ts";
-import { automaticFeatures, isActive } from "../server/state/keys/known-features.ts";
+import { automaticFeatures, isActive } from "../server/state/features/known-features.ts";
 import { GroupCluster } from "./groups/group-cluster.ts";
 import type { GroupProcess } from "./groups/group-process.ts";
 import type { GroupClusterOptions } from "./groups/group-world.ts";

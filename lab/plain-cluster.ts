@@ -1,7 +1,7 @@
 /** The cluster of a story without a keyspace. Each process runs only group 0, and has a server. */
 
 import { nodeId, type NodeId } from "../server/raft/entry.ts";
-import { automaticFeatures, isActive } from "../server/state/keys/known-features.ts";
+import { automaticFeatures, isActive } from "../server/state/features/known-features.ts";
 import { LabServer, type ServerSetting } from "./lab-server.ts";
 import { SimCluster, type SimClusterOptions } from "./process/cluster.ts";
 import { Meetings } from "./process/meetings.ts";

@@ -22,7 +22,7 @@ import { deadlinesMax } from "./state/earlier/deadline-limit.ts";
 import { requestsMax } from "./state/earlier/earlier-requests.ts";
 import { expiredPerEntry } from "./state/rows/deadlines.ts";
 import { onceResultBytesMax, requestsBytesMax, smallResultBytesMax } from "./state/keys/once.ts";
-import { requestKeptMs, shortRequestKeptMs } from "./state/keys/stored-requests.ts";
+import { requestKeptMs, shortRequestKeptMs } from "./state/port/stored-requests.ts";
 
 import type { RaftOptions } from "./raft/raft.ts";
 

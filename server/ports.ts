@@ -16,7 +16,7 @@
  * | `SnapshotStore`, `BackupStore` | `storage/snapshots/` |
  * | `DiskSpace` | `storage/disk/`: free space |
  *
- * The state machine has an interface of its own, `server/state/keys/port.ts`.
+ * The state machine has an interface of its own, `server/state/port/port.ts`.
  *
  * A method that returns "full" has not changed anything because the disk has no space. All other disk
  * errors are thrown, and end the process.
@@ -40,7 +40,7 @@ import type { LogEntry, HardState, Index, NodeId, Term } from "./raft/entry.ts";
 import type { LogReader } from "./raft/log-view.ts";
 import type { ShardStart } from "./state/catalog/catalog.ts";
 import type { Limits } from "./limits.ts";
-import type { StateMachine } from "./state/keys/port.ts";
+import type { StateMachine } from "./state/port/port.ts";
 
 export interface Timer {
   cancel(): void;

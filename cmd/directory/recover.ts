@@ -12,7 +12,7 @@ import { compareWithOthers, newerReplicas, type AskMember } from "./other-copies
 import { advised } from "./check.ts";
 import { exitCodes, StartError, type Report } from "../../node/process/exit.ts";
 import { becomeCluster } from "../../node/directory/new-cluster.ts";
-import { isActive } from "../../server/state/keys/known-features.ts";
+import { isActive } from "../../server/state/features/known-features.ts";
 import { shardsOf, type Shard } from "../../server/state/catalog/catalog.ts";
 import { catalogAt } from "../../storage/directory/digest-at.ts";
 import { groupDirectory, replicaGroupsIn } from "../../storage/directory/replica-directories.ts";

@@ -11,7 +11,7 @@ import { must } from "../../server/base/assert.ts";
 import { configuration, type Member } from "../../server/raft/configuration.ts";
 import { index, term } from "../../server/raft/entry.ts";
 import { defaultKeyspace, emptyCatalog, type Catalog } from "../../server/state/catalog/catalog.ts";
-import { featuresForMembers } from "../../server/state/keys/known-features.ts";
+import { featuresForMembers } from "../../server/state/features/known-features.ts";
 import { shardOfBackup, type BackupReader } from "../../storage/snapshots/backup-file.ts";
 import type { Disk } from "../../storage/disk/disk.ts";
 import { restoreGroup, type GroupSource } from "../../storage/directory/group-making.ts";

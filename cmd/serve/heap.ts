@@ -9,7 +9,7 @@
  * Bun closes all descriptors above 2 in this step. So a node that is given one, as in `--secret-file <(command)`, keeps its process.
  */
 
-import type { ResponseBudget } from "../../server/store/response-budget.ts";
+import type { ResponseBudget } from "../../server/budget/response-budget.ts";
 import { readlinkSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { syncLogsInPool } from "../../storage/disk/background-sync.ts";

@@ -8,13 +8,13 @@ import { defaultLimits } from "../../server/limits.ts";
 import { configuration } from "../../server/raft/configuration.ts";
 import { decodeResult, encodeResult } from "../../server/state/commands/result-codec.ts";
 import { keyBytesMax, noBytes, type Row } from "../../server/state/commands/row.ts";
-import { isKnownFeature } from "../../server/state/keys/known-features.ts";
+import { isKnownFeature } from "../../server/state/features/known-features.ts";
 import {
   numberAtIndex,
   queueIdOf,
   requestQueues,
   type RequestRecord,
-} from "../../server/state/keys/stored-requests.ts";
+} from "../../server/state/port/stored-requests.ts";
 import { isHidden } from "../../server/state/rows/hidden-rows.ts";
 import { rowOf, type NewRow, type RowReader, type Rows } from "../../server/state/rows/rows.ts";
 import { packedPageWith } from "../../server/state/series/bucket-page.ts";

@@ -30,7 +30,7 @@ import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts"
 import type { LogStore } from "../../server/ports.ts";
 import { configuration, hasOtherVoter } from "../../server/raft/configuration.ts";
 import type { NodeId } from "../../server/raft/entry.ts";
-import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
+import { NewerEntry } from "../../server/state/features/newer-entry.ts";
 import { Roster } from "../../server/replica/members/roster.ts";
 import { DiskError } from "../../storage/disk/disk.ts";
 import {

@@ -5,7 +5,7 @@ import { ReplicaStore } from "../../server/app/replica-store.ts";
 import type { Clock } from "../../server/ports.ts";
 import { must } from "../../server/base/assert.ts";
 import type { Index } from "../../server/raft/entry.ts";
-import type { ChangeSink } from "../../server/state/keys/changes.ts";
+import type { ChangeSink } from "../../server/state/port/changes.ts";
 import { Watches } from "../../server/replica/watch/watches.ts";
 import type { HistoryFiles } from "../../storage/history/history-files.ts";
 import { HistoryFile } from "../../storage/snapshots/history-file.ts";

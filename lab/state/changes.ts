@@ -4,7 +4,7 @@
  */
 
 import { must } from "../../server/base/assert.ts";
-import type { ChangeType } from "../../server/state/keys/changes.ts";
+import type { ChangeType } from "../../server/state/port/changes.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 
 interface RowChange {

@@ -11,7 +11,7 @@ import type { Row } from "../../server/state/commands/row.ts";
 import { compareDeadlines, expiredPerEntry } from "../../server/state/rows/deadlines.ts";
 import { leaseOfKey } from "../../server/state/rows/hidden-rows.ts";
 import { fetchStages, stagesOf } from "../../server/state/keys/fetch-stages.ts";
-import type { Fetching, Need, PlainNeed } from "../../server/state/keys/prefetch.ts";
+import type { Fetching, Need, PlainNeed } from "../../server/state/port/prefetch.ts";
 import type { RowState, ScanOptions } from "../../server/state/rows/rows.ts";
 
 export interface SlowReads {

@@ -19,7 +19,7 @@ import {
   type Configuration,
 } from "../../server/raft/configuration.ts";
 import { index, term, type LogEntry, type Index } from "../../server/raft/entry.ts";
-import { WatchedRows, type ChangeSink } from "../../server/state/keys/changes.ts";
+import { WatchedRows, type ChangeSink } from "../../server/state/port/changes.ts";
 import type { LeaseContent } from "../../server/state/rows/leased-keys.ts";
 import type { QueryResult, CommandResult, Query } from "../../server/state/commands/command.ts";
 import type { Row } from "../../server/state/commands/row.ts";
@@ -29,7 +29,7 @@ import type {
   RequestReader,
   RequestRecord,
   ResultLimits,
-} from "../../server/state/keys/stored-requests.ts";
+} from "../../server/state/port/stored-requests.ts";
 import { rowOf, type ReadTimer, type RowState } from "../../server/state/rows/rows.ts";
 import type {
   AppliedState,
@@ -40,11 +40,11 @@ import type {
   StateRecovery,
   SuspendedRecovery,
   StateView,
-} from "../../server/state/keys/port.ts";
+} from "../../server/state/port/port.ts";
 import type { TreeLimits } from "../../server/state/series/pending-values.ts";
 import { hex32, rowChecksum, StateHash, stateChecksumOf } from "../../storage/tables/state-hash.ts";
 import type { SeededRandom } from "../world/random.ts";
-import type { Fetching, Need } from "../../server/state/keys/prefetch.ts";
+import type { Fetching, Need } from "../../server/state/port/prefetch.ts";
 import { ColdRows, type SlowReads } from "./cold-rows.ts";
 import { MapRequests, requestRows, requestsIn } from "./map-requests.ts";
 import { lastingOf, MapRows, type Lasting } from "./map-rows.ts";

@@ -12,8 +12,8 @@ import {
   type RequestRecord,
   type RequestStore,
   type ResultLimits,
-} from "../../server/state/keys/stored-requests.ts";
-import type { RowBatch, SnapshotValue } from "../../server/state/keys/port.ts";
+} from "../../server/state/port/stored-requests.ts";
+import type { RowBatch, SnapshotValue } from "../../server/state/port/port.ts";
 
 /** Cached checksums, because each start of a simulated node hashes all stored requests again. */
 const checksums = new WeakMap<RequestRecord, number>();

@@ -6,7 +6,7 @@ import type {
   StateDigest,
   StateRecovery,
   SuspendedRecovery,
-} from "../../server/state/keys/port.ts";
+} from "../../server/state/port/port.ts";
 
 /** A new state that is lost when the process ends. */
 export type VolatileRecovery = Pick<StateRecovery, "add" | "finish" | "install">;

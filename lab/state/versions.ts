@@ -8,7 +8,7 @@
  * Simulations with keyspaces run `current`, which knows exactly the features of this program. A standby accepts no others.
  */
 
-import { baseline, knownFeatures } from "../../server/state/keys/known-features.ts";
+import { baseline, knownFeatures } from "../../server/state/features/known-features.ts";
 import type { PutCommand } from "../../server/state/commands/command.ts";
 import { commandHeaderBytes } from "../../server/state/commands/command-header.ts";
 import type { LogEntry } from "../../server/raft/entry.ts";

@@ -10,7 +10,7 @@ import { index, term } from "../../server/raft/entry.ts";
 import type { LogReader } from "../../server/raft/log-view.ts";
 import type { Replicas } from "../../server/replica/shards/replicas.ts";
 import type { Shard } from "../../server/state/catalog/catalog.ts";
-import type { RowBatch, StateMachine, StateView } from "../../server/state/keys/port.ts";
+import type { RowBatch, StateMachine, StateView } from "../../server/state/port/port.ts";
 import { badRequest, staleFailure, type Result } from "../../server/store/failure.ts";
 import type { GroupFiles } from "../../storage/directory/group-files.ts";
 import {

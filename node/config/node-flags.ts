@@ -9,7 +9,7 @@
  */
 
 import { defaultLimits, type Limits } from "../../server/limits.ts";
-import { heldReleases, type HeldRelease } from "../../server/state/keys/known-features.ts";
+import { heldReleases, type HeldRelease } from "../../server/state/features/known-features.ts";
 import { UsageError } from "../process/exit.ts";
 import { builtInCluster, parseCluster } from "./cluster-plan.ts";
 import {

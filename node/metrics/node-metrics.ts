@@ -3,7 +3,7 @@
 import { readdirSync } from "node:fs";
 import type { Admission } from "../../server/api/http/admission.ts";
 import type { AdmissionLimit } from "../../server/api/http/admission-limit.ts";
-import type { ResponseBudget } from "../../server/store/response-budget.ts";
+import type { ResponseBudget } from "../../server/budget/response-budget.ts";
 import type { Status } from "../../server/store/store.ts";
 import type { StandbyInfo } from "../../server/store/standby.ts";
 import type { Finding } from "../../server/domains/keyspaces/health/findings.ts";
@@ -31,7 +31,7 @@ import {
   storedBytes,
   type RequestLife,
   type RequestQueue,
-} from "../../server/state/keys/stored-requests.ts";
+} from "../../server/state/port/stored-requests.ts";
 import { keyGrowthOf } from "../shards/idempotency-growth.ts";
 import { descriptorsMax } from "../process/descriptors.ts";
 import { jobMetrics } from "./job-metrics.ts";

@@ -6,7 +6,7 @@
 
 import { formatAddress, parseAddress } from "../../server/socket/address.ts";
 import { lackOfBaseline } from "../../server/replica/members/features.ts";
-import { featuresOfRelease } from "../../server/state/keys/known-features.ts";
+import { featuresOfRelease } from "../../server/state/features/known-features.ts";
 import {
   Formation,
   judgePeer,

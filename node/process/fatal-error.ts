@@ -5,7 +5,7 @@ import { isError } from "../../client/wire/realms.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
 import { CommitLost } from "../../server/replica/loop/lost-commit.ts";
 import { ExcludedFeatures } from "../../server/replica/members/features.ts";
-import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
+import { NewerEntry } from "../../server/state/features/newer-entry.ts";
 import { UsageError, exitCodes, StartError, type ExitCode } from "./exit.ts";
 import { DiskError, isFullDisk } from "../../storage/disk/disk.ts";
 import { NodeDisk } from "../../storage/disk/node-disk.ts";

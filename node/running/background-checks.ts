@@ -8,7 +8,7 @@
 import type { TimeShare } from "../../server/base/time-share.ts";
 import type { Clock, Timer } from "../../server/ports.ts";
 import type { KeyRange } from "../../server/state/commands/key-range.ts";
-import type { Fetching, Prefetcher } from "../../server/state/keys/prefetch.ts";
+import type { Fetching, Prefetcher } from "../../server/state/port/prefetch.ts";
 
 const sliceMs = 1;
 /** Time between two passes for the log. */

@@ -11,7 +11,7 @@ import type { Replica } from "../../server/replica/loop/replica.ts";
 import { ReplicaDiffers } from "../../server/replica/loop/replica-comparison.ts";
 import { formedConfiguration, type Formed } from "../../server/replica/members/formation.ts";
 import { Backups, type BackupSource } from "../../server/replica/requests/backups.ts";
-import { featuresOfRelease } from "../../server/state/keys/known-features.ts";
+import { featuresOfRelease } from "../../server/state/features/known-features.ts";
 import type { Query, QueryResult } from "../../server/state/commands/command.ts";
 import type { Suspect } from "../../storage/directory/group-files.ts";
 import { LogDamaged } from "../../storage/log/damage.ts";

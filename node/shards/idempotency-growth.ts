@@ -11,7 +11,7 @@ import {
   requestCount,
   type RequestPosition,
   type RequestReader,
-} from "../../server/state/keys/stored-requests.ts";
+} from "../../server/state/port/stored-requests.ts";
 import { byteSizeText } from "../../server/store/format/byte-size.ts";
 import { StateDamaged } from "../../storage/tables/state-damaged.ts";
 

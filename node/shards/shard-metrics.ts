@@ -13,7 +13,7 @@ import { nodeIn } from "../../server/domains/keyspaces/placement/topology.ts";
 import type { Replica } from "../../server/replica/loop/replica.ts";
 import type { Replicas, KeptReplica } from "../../server/replica/shards/replicas.ts";
 import { votesOn, type Catalog, type Shard } from "../../server/state/catalog/catalog.ts";
-import { requestUse } from "../../server/state/keys/stored-requests.ts";
+import { requestUse } from "../../server/state/port/stored-requests.ts";
 import { keyGrowthOf } from "./idempotency-growth.ts";
 
 export interface ShardFigures {

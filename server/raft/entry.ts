@@ -30,7 +30,7 @@ export const index = (value: number): Index => value as Index;
  * - `noop`: the first entry of a new leader (thesis §6.4). It commits the entries of earlier terms.
  * - `configuration`: the members from this entry on, encoded by `encodeConfiguration`.
  * - `newer`: a kind that only a later version knows. A leader may send such an entry. The node stops before
- *   it writes or applies the entry (`server/state/keys/newer-entry.ts`).
+ *   it writes or applies the entry (`server/state/features/newer-entry.ts`).
  */
 export type EntryKind = "command" | "noop" | "configuration" | "newer";
 

@@ -37,10 +37,10 @@ import type { SeriesCommand } from "./commands/series.ts";
 import type { Configuration } from "../raft/configuration.ts";
 import type { LogEntry } from "../raft/entry.ts";
 import { execute } from "./keys/execute.ts";
-import { commandOf, NewerEntry } from "./keys/newer-entry.ts";
+import { commandOf, NewerEntry } from "./features/newer-entry.ts";
 import { executeOnce } from "./keys/once.ts";
 import type { Rows } from "./rows/rows.ts";
-import type { RequestStore } from "./keys/stored-requests.ts";
+import type { RequestStore } from "./port/stored-requests.ts";
 import {
   addsData,
   effectOfWrite,

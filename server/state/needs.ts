@@ -1,4 +1,4 @@
-/** The rows that commands and queries will read and change, as far as that is known without the rows (`keys/prefetch.ts`). */
+/** The rows that commands and queries will read and change, as far as that is known without the rows (`server/state/port/prefetch.ts`). */
 
 import { unreachable } from "../base/assert.ts";
 import type { LogEntry } from "../raft/entry.ts";
@@ -38,8 +38,8 @@ import { needOfRelatedJobs, needsOfLane, needsOfStep, needsOfTakenJob } from "./
 import { indexKeyOf } from "./jobs/job-index.ts";
 import { rangesOfStem } from "./jobs/reused-ids.ts";
 import { keysOfId } from "./jobs/single-jobs.ts";
-import { decodedCommandOf } from "./keys/newer-entry.ts";
-import type { KeyNeed, Need, PlainNeed, PlannedRow, RangeNeed, Stages } from "./keys/prefetch.ts";
+import { decodedCommandOf } from "./features/newer-entry.ts";
+import type { KeyNeed, Need, PlainNeed, PlannedRow, RangeNeed, Stages } from "./port/prefetch.ts";
 import { seriesKey } from "./series/series-rows.ts";
 
 /** Commands for the catalog and for series have no needs. The catalog is small, and the rows of a series depend on other rows. */

@@ -2,7 +2,7 @@
 
 import type { Configuration } from "../raft/configuration.ts";
 import { withEarlierRules } from "./earlier/earlier-rules.ts";
-import { isActive } from "./keys/known-features.ts";
+import { isActive } from "./features/known-features.ts";
 import { newestRules, type Rules } from "./keys/newest-rules.ts";
 
 const noFeatures: readonly string[] = [];

@@ -7,7 +7,7 @@
 
 import * as v from "valibot";
 import { keyspaceNameForm } from "../state/catalog/catalog.ts";
-import type { StateDigest } from "../state/keys/port.ts";
+import type { StateDigest } from "../state/port/port.ts";
 import { documented, frozenList, natural, type ValueOf } from "./field.ts";
 
 export const keyspaceSettingsJson = v.object({

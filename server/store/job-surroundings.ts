@@ -2,12 +2,21 @@
 
 import type { JobClocks } from "../state/commands/job-rows.ts";
 import { notApplied, type Failure } from "./failure.ts";
-import type { WaitingTakes } from "./waiting-takes.ts";
 import type { Store } from "./store.ts";
+
+/** A take that waits in a node for a job (`server/domains/jobs/waiting-takes.ts`). */
+export interface WaitingTake {
+  /** Resolves to whether a job is on its way. */
+  readonly ended: Promise<boolean>;
+  /** Aborts after the end, once the replica has sent its entries. An abort is slow, and then overlaps with their sync. */
+  readonly signal: AbortSignal;
+  /** Further calls do nothing. */
+  readonly end: (hasJob: boolean) => void;
+}
 
 /** The replica with the queues. Its reads check no rights, so they serve only to read `state/jobs/job-index.ts`. */
 export interface JobReplica extends Pick<Store, "get" | "list"> {
-  readonly waitingTakes: WaitingTakes;
+  readonly waitingTakes: { add(queue: string, waitMs: number): WaitingTake | null };
   /** If the time is not `isRecent`, this node may be behind. */
   readonly logTime: { readonly ms: number; readonly isRecent: boolean };
   /** Whether the feature `late-child-results` is in force. */

@@ -51,7 +51,7 @@ import type { WatchAnswer, WatchOptions } from "./watching.ts";
 import type { Index } from "../raft/entry.ts";
 import type { BatchedResult } from "../state/commands/batch.ts";
 import type { Row } from "../state/commands/row.ts";
-import type { KeyVersion } from "../state/keys/changes.ts";
+import type { KeyVersion } from "../state/port/changes.ts";
 import type {
   TransactionOperationResult,
   TransactionCommand,

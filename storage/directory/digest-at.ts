@@ -6,7 +6,7 @@
 import { index } from "../../server/raft/entry.ts";
 import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
 import type { Catalog } from "../../server/state/catalog/catalog.ts";
-import type { StateDigest } from "../../server/state/keys/port.ts";
+import type { StateDigest } from "../../server/state/port/port.ts";
 import { ownershipOf } from "../disk/owner.ts";
 import { ReadOnlyDisk } from "../disk/read-only-disk.ts";
 import { RaftLog } from "../log/raft-log.ts";

@@ -6,7 +6,7 @@
 import { statSync } from "node:fs";
 import { decodeConfiguration, type Configuration } from "../../server/raft/configuration.ts";
 import { index } from "../../server/raft/entry.ts";
-import type { StateDigest } from "../../server/state/keys/port.ts";
+import type { StateDigest } from "../../server/state/port/port.ts";
 import type { Disk } from "../disk/disk.ts";
 import {
   foreignDetail,

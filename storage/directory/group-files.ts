@@ -28,7 +28,7 @@
 
 import type { Configuration } from "../../server/raft/configuration.ts";
 import { index, type Index } from "../../server/raft/entry.ts";
-import type { StateMachine } from "../../server/state/keys/port.ts";
+import type { StateMachine } from "../../server/state/port/port.ts";
 import { closeQuietly, closingOnError } from "../disk/closing-on-error.ts";
 import { DiskError, isFullDisk, type Disk, type FileDamage } from "../disk/disk.ts";
 import { ownershipOf, type Owners, type Ownership } from "../disk/owner.ts";

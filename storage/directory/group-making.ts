@@ -37,13 +37,13 @@ import {
 } from "../../server/raft/entry.ts";
 import type { LogReader } from "../../server/raft/log-view.ts";
 import { areDatesHeld } from "../../server/state/keys/expire.ts";
-import { isActive } from "../../server/state/keys/known-features.ts";
+import { isActive } from "../../server/state/features/known-features.ts";
 import type {
   AppliedState,
   RowBatch,
   StateDigest,
   StateMachine,
-} from "../../server/state/keys/port.ts";
+} from "../../server/state/port/port.ts";
 import { closeQuietly } from "../disk/closing-on-error.ts";
 import { deferringSyncs } from "../disk/deferred-syncs.ts";
 import { DiskError } from "../disk/disk.ts";

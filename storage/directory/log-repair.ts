@@ -14,7 +14,7 @@
  */
 
 import { index, term } from "../../server/raft/entry.ts";
-import type { AppliedState } from "../../server/state/keys/port.ts";
+import type { AppliedState } from "../../server/state/port/port.ts";
 import type { Disk } from "../disk/disk.ts";
 import type { LogDamage } from "../log/damage.ts";
 import { removeTruncationNote, writeTruncationNote } from "../log/note.ts";

@@ -2,7 +2,7 @@
 
 import type { Index } from "../../server/raft/entry.ts";
 import type { Row, RowRevisions } from "../../server/state/commands/row.ts";
-import type { RowChanged } from "../../server/state/keys/changes.ts";
+import type { RowChanged } from "../../server/state/port/changes.ts";
 import type { HistorySegment } from "./segment.ts";
 
 export class EntryRecords {

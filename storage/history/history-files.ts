@@ -33,9 +33,9 @@ import {
   type BesideBackup,
   type HistoryStore,
 } from "../../server/state/history/port.ts";
-import type { RowChanged } from "../../server/state/keys/changes.ts";
+import type { RowChanged } from "../../server/state/port/changes.ts";
 import { isHidden } from "../../server/state/rows/hidden-rows.ts";
-import type { StateMachine } from "../../server/state/keys/port.ts";
+import type { StateMachine } from "../../server/state/port/port.ts";
 import { DiskError } from "../disk/disk.ts";
 import { ChangeTimes } from "./change-times.ts";
 import { EntryRecords } from "./entry-records.ts";

@@ -20,7 +20,7 @@ import type { Buffer } from "node:buffer";
 import { crc32 } from "node:zlib";
 import type { Index } from "../../server/raft/entry.ts";
 import type { Row, RowRevisions } from "../../server/state/commands/row.ts";
-import type { ChangeType, KeyVersion } from "../../server/state/keys/changes.ts";
+import type { ChangeType, KeyVersion } from "../../server/state/port/changes.ts";
 
 /** `touch` is a new deadline, and `row` is a row that a later record replaces. `segment.ts` and `key-index.ts` describe the kinds after it. */
 export const recordKinds = [

@@ -10,7 +10,7 @@ import type {
   HistoryReader,
   StoredChange,
 } from "../../server/state/history/port.ts";
-import type { ChangeType, KeyVersion } from "../../server/state/keys/changes.ts";
+import type { ChangeType, KeyVersion } from "../../server/state/port/changes.ts";
 import type { ReadTimer, RowChange, ScanOptions } from "../../server/state/rows/rows.ts";
 import { firstWhere } from "../../server/state/commands/first-where.ts";
 import type { IndexedKey, Places } from "./key-index.ts";

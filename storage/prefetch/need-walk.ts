@@ -14,7 +14,7 @@ import { unreachable } from "../../server/base/assert.ts";
 import { leaseKeysMax } from "../../server/state/commands/transaction.ts";
 import { expiredPerEntry, type Deadline } from "../../server/state/rows/deadlines.ts";
 import { leaseOfKey } from "../../server/state/rows/hidden-rows.ts";
-import type { KeyNeed, PlainNeed, RangeNeed } from "../../server/state/keys/prefetch.ts";
+import type { KeyNeed, PlainNeed, RangeNeed } from "../../server/state/port/prefetch.ts";
 import {
   keyIndex,
   largeValueBytes,

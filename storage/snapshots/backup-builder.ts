@@ -1,7 +1,7 @@
 /** Writes a backup row by row, and computes its hashes. Nothing is synced, and the caller deletes the file after a failure. */
 
 import type { Row } from "../../server/state/commands/row.ts";
-import type { RequestRecord } from "../../server/state/keys/stored-requests.ts";
+import type { RequestRecord } from "../../server/state/port/stored-requests.ts";
 import type { SqliteDatabase, SqliteDriver, SqliteStatement } from "../sqlite/port.ts";
 import { addRequest, requestRowOf } from "../tables/request-row.ts";
 import { readRow } from "../tables/row-check.ts";

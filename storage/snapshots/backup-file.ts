@@ -17,9 +17,9 @@ import type {
   RowBatch,
   StateDigest,
   StateView,
-} from "../../server/state/keys/port.ts";
+} from "../../server/state/port/port.ts";
 import type { Row } from "../../server/state/commands/row.ts";
-import type { RequestRecord } from "../../server/state/keys/stored-requests.ts";
+import type { RequestRecord } from "../../server/state/port/stored-requests.ts";
 import { removeDatabase, WriteBack } from "../disk/large-file.ts";
 import { NodeDisk } from "../disk/node-disk.ts";
 import {

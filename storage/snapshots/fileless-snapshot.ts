@@ -7,7 +7,7 @@
 
 import { must } from "../../server/base/assert.ts";
 import { firstWhere } from "../../server/state/commands/first-where.ts";
-import type { StateView } from "../../server/state/keys/port.ts";
+import type { StateView } from "../../server/state/port/port.ts";
 import type { ChunkPosition } from "./chunk-file.ts";
 import {
   encodeChunk,

@@ -27,7 +27,7 @@ import type {
   RowBatch,
   SnapshotValue,
   StateDigest,
-} from "../../server/state/keys/port.ts";
+} from "../../server/state/port/port.ts";
 
 export const chunkHeaderBytes = 16;
 /** Larger than every row. A longer chunk is damage. This limits the memory for reading. */

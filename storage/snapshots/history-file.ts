@@ -13,7 +13,7 @@ import type {
   SavedHistory,
   SnapshotValue,
   StateDigest,
-} from "../../server/state/keys/port.ts";
+} from "../../server/state/port/port.ts";
 import { DiskError, type Disk } from "../disk/disk.ts";
 import { usingDispensable } from "../disk/dispensable-file.ts";
 import { ChunkReader, ChunkWriter, FileSource, type ByteSource } from "./chunk-file.ts";

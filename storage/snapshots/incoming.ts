@@ -10,7 +10,7 @@ import type {
   StateMachine,
   StateRecovery,
   SuspendedRecovery,
-} from "../../server/state/keys/port.ts";
+} from "../../server/state/port/port.ts";
 import { SqliteError } from "../sqlite/port.ts";
 import { StateDamaged } from "../tables/state-damaged.ts";
 import { ArrivingBytes } from "./chunk-file.ts";

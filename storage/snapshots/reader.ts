@@ -1,7 +1,7 @@
 /** Reads a snapshot chunk by chunk, and verifies the checksum of each chunk before it uses the content. */
 
 import { assert, must } from "../../server/base/assert.ts";
-import type { RowBatch } from "../../server/state/keys/port.ts";
+import type { RowBatch } from "../../server/state/port/port.ts";
 import { ChunkReader, type ByteSource, type ChunkPosition } from "./chunk-file.ts";
 import { decodeHead, decodeRows, rowCountOf, type SnapshotHead } from "./format.ts";
 

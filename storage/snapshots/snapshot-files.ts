@@ -29,7 +29,7 @@ import type {
 import { assert, must } from "../../server/base/assert.ts";
 import type { Configuration } from "../../server/raft/configuration.ts";
 import type { Index } from "../../server/raft/entry.ts";
-import type { StateMachine, StateView } from "../../server/state/keys/port.ts";
+import type { StateMachine, StateView } from "../../server/state/port/port.ts";
 import {
   DiskError,
   isFullDisk,

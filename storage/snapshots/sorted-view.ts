@@ -14,7 +14,7 @@
 import { crc32 } from "node:zlib";
 import { must } from "../../server/base/assert.ts";
 import { firstWhere } from "../../server/state/commands/first-where.ts";
-import type { RowBatch, StateView } from "../../server/state/keys/port.ts";
+import type { RowBatch, StateView } from "../../server/state/port/port.ts";
 import { DiskError, readFully, writeFully, type Disk, type DiskFile } from "../disk/disk.ts";
 import { sizeOf } from "../state/state-replacement.ts";
 import { userTable } from "../tables/schema.ts";

@@ -4,7 +4,7 @@
  */
 
 import { assert } from "../../server/base/assert.ts";
-import type { StateView } from "../../server/state/keys/port.ts";
+import type { StateView } from "../../server/state/port/port.ts";
 import type { Disk } from "../disk/disk.ts";
 import { ChunkWriter } from "./chunk-file.ts";
 import { encodeHead, encodeRows, type SnapshotHead } from "./format.ts";

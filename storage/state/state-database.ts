@@ -16,8 +16,8 @@
 import type { CommandResult } from "../../server/state/commands/command.ts";
 import { assert, must } from "../../server/base/assert.ts";
 import { index, type LogEntry, type Index } from "../../server/raft/entry.ts";
-import type { StateView } from "../../server/state/keys/port.ts";
-import type { Fetching } from "../../server/state/keys/prefetch.ts";
+import type { StateView } from "../../server/state/port/port.ts";
+import type { Fetching } from "../../server/state/port/prefetch.ts";
 import { StatePrefetcher } from "../prefetch/state-prefetcher.ts";
 import { isFullDatabase, SqliteError, type SqliteDatabase } from "../sqlite/port.ts";
 import { damageInRow, hashesOf, verifyingRows } from "../tables/row-check.ts";

@@ -13,7 +13,7 @@
 import { openSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { assert, must } from "../../server/base/assert.ts";
-import type { RowBatch, StateDigest, StateRecovery } from "../../server/state/keys/port.ts";
+import type { RowBatch, StateDigest, StateRecovery } from "../../server/state/port/port.ts";
 import { syncDirectory } from "../disk/directory-sync.ts";
 import { syncFile } from "../disk/file-sync.ts";
 import { closeKeepingLocks } from "../disk/held-files.ts";

@@ -24,7 +24,7 @@ import type {
   RowBatch,
   StateDigest,
   StateView,
-} from "../../server/state/keys/port.ts";
+} from "../../server/state/port/port.ts";
 import { removeLarge } from "../disk/large-file.ts";
 import {
   SqliteError,

@@ -2,7 +2,7 @@
 
 import { isBytes } from "../../client/wire/realms.ts";
 import { crc32After, sumField, sumText } from "../../server/base/checksum.ts";
-import type { RequestRecord } from "../../server/state/keys/stored-requests.ts";
+import type { RequestRecord } from "../../server/state/port/stored-requests.ts";
 import type { SqliteDatabase, SqliteRow, SqliteValue } from "../sqlite/port.ts";
 import { insertSql, requestTable, type TwinnedIndex } from "./schema.ts";
 import { StateDamaged } from "./state-damaged.ts";

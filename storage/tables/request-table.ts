@@ -14,7 +14,7 @@ import {
   type RequestRecord,
   type RequestStore,
   type ResultLimits,
-} from "../../server/state/keys/stored-requests.ts";
+} from "../../server/state/port/stored-requests.ts";
 import type { SqliteDatabase } from "../sqlite/port.ts";
 import { QueueKeys } from "./queue-keys.ts";
 import {

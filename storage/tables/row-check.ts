@@ -3,7 +3,7 @@
 import { isBytes } from "../../client/wire/realms.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { Index } from "../../server/raft/entry.ts";
-import type { RowBatch, StateDigest } from "../../server/state/keys/port.ts";
+import type { RowBatch, StateDigest } from "../../server/state/port/port.ts";
 import { rowOf } from "../../server/state/rows/rows.ts";
 import type { SqliteDatabase, SqliteRow, SqliteValue } from "../sqlite/port.ts";
 import { addRequest, requestDamage } from "./request-row.ts";

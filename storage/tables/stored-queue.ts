@@ -14,7 +14,7 @@ import {
   requestQueues,
   type RequestPosition,
   type RequestQueue,
-} from "../../server/state/keys/stored-requests.ts";
+} from "../../server/state/port/stored-requests.ts";
 import type { SqliteRow } from "../sqlite/port.ts";
 import { KeyScatter } from "./key-scatter.ts";
 import { checkedRequest, type RequestRow, type RequestStatements } from "./request-row.ts";

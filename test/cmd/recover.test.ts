@@ -12,7 +12,7 @@ import {
   type Configuration,
 } from "../../server/raft/configuration.ts";
 import { index, nodeId, term, type LogEntry } from "../../server/raft/entry.ts";
-import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
+import { NewerEntry } from "../../server/state/features/newer-entry.ts";
 import { readIdentity, writeIdentity } from "../../storage/directory/identity.ts";
 import { NodeDisk } from "../../storage/disk/node-disk.ts";
 import { newGroup } from "../storage/new-group.ts";

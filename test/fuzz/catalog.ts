@@ -4,7 +4,7 @@ import * as assert from "uvu/assert";
 import { encodeCatalogCommand } from "../../server/state/catalog/catalog-command.ts";
 import { CatalogTable } from "../../server/state/catalog/catalog-table.ts";
 import { emptyCatalog } from "../../server/state/catalog/catalog.ts";
-import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
+import { NewerEntry } from "../../server/state/features/newer-entry.ts";
 import { catalogState, sampleShard } from "../server/state/catalog-state.ts";
 import { mutate } from "./mutation.ts";
 import type { Tape } from "./tape.ts";

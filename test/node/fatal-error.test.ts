@@ -6,7 +6,7 @@ import { explainDiskError } from "../../node/directory/directory-errors.ts";
 import { UsageError, StartError } from "../../node/process/exit.ts";
 import { fatalMessage } from "../../node/process/fatal-error.ts";
 import { index } from "../../server/raft/entry.ts";
-import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
+import { NewerEntry } from "../../server/state/features/newer-entry.ts";
 import { DiskError } from "../../storage/disk/disk.ts";
 import { SqliteMissing } from "../../storage/sqlite/open.ts";
 import { SqliteError } from "../../storage/sqlite/port.ts";

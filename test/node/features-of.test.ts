@@ -11,7 +11,7 @@ import {
   featuresOfRelease,
   heldReleases,
   isOnRequest,
-} from "../../server/state/keys/known-features.ts";
+} from "../../server/state/features/known-features.ts";
 import type { Status } from "../../server/store/store.ts";
 import { formationMs } from "../e2e/cluster.ts";
 import { freePorts } from "../e2e/ports.ts";

@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { knownFeatures } from "../../server/state/keys/known-features.ts";
+import { knownFeatures } from "../../server/state/features/known-features.ts";
 import { type Cluster, type ClusterNode, formationMs } from "../e2e/cluster.ts";
 import { type Release, root } from "../e2e/executable.ts";
 import { createKeyspaceAt, shardStatusAt } from "../e2e/keyspaces.ts";

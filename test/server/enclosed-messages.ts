@@ -2,7 +2,7 @@
 
 import type { Answer, Ask } from "../../server/protocol/peer-message.ts";
 import type { EnclosedMessage } from "../../server/replica/loop/enclosed-message.ts";
-import { baseline } from "../../server/state/keys/known-features.ts";
+import { baseline } from "../../server/state/features/known-features.ts";
 
 type Sample = readonly [EnclosedMessage["type"], Ask | Answer];
 

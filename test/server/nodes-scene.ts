@@ -22,7 +22,7 @@ import { Roster } from "../../server/replica/members/roster.ts";
 import type { SharedResources } from "../../server/replica/sharing/shared-resources.ts";
 import { encodeCommand } from "../../server/state/commands/command-codec.ts";
 import type { HistoryStore } from "../../server/state/history/port.ts";
-import type { StateMachine } from "../../server/state/keys/port.ts";
+import type { StateMachine } from "../../server/state/port/port.ts";
 import { TestTime } from "../test-time.ts";
 import { SceneHost, type HostOptions } from "./scene-host.ts";
 

@@ -22,7 +22,7 @@ import { systemClock, systemRandom } from "../../node/process/system.ts";
 import { noKeyspaces } from "../../server/store/keyspaces.ts";
 import { noObjects, type ObjectPort } from "../../server/store/objects.ts";
 import { defaultLimits } from "../../server/limits.ts";
-import { ResponseBudget } from "../../server/store/response-budget.ts";
+import { ResponseBudget } from "../../server/budget/response-budget.ts";
 import { TestStore } from "./test-store.ts";
 import { untilHolds } from "./until-holds.ts";
 

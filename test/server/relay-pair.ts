@@ -12,7 +12,7 @@ import { decodePeerMessage, PeerEncoder } from "../../server/replica/peers/peer-
 import type { RelayLimits } from "../../server/replica/relay/relay-limits.ts";
 import { Relay, type RelayedRequest, type RelayResult } from "../../server/replica/relay/relay.ts";
 import type { ExecuteRelayed } from "../../server/replica/relay/relayed.ts";
-import { ResponseBudget } from "../../server/store/response-budget.ts";
+import { ResponseBudget } from "../../server/budget/response-budget.ts";
 import { Random } from "../raft/random.ts";
 
 /** The delay of each copy of a message: none if it is lost. "full": the outbox refuses it. */

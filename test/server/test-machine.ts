@@ -12,7 +12,7 @@ import type {
   StateRecovery,
   StateView,
   SuspendedRecovery,
-} from "../../server/state/keys/port.ts";
+} from "../../server/state/port/port.ts";
 
 /** Only the checks of a simulation read the first configuration. */
 const formed = configuration([memberNamed(nodeId(1), "1")]);

@@ -2,7 +2,7 @@
 
 import type { ReadAnswer } from "../../server/replica/loop/pending-reads.ts";
 import type { WriteAnswer } from "../../server/replica/loop/pending-writes.ts";
-import { isActive } from "../../server/state/keys/known-features.ts";
+import { isActive } from "../../server/state/features/known-features.ts";
 import type { CompareAndSetInput } from "../linearizability/models.ts";
 import type { Random } from "../raft/random.ts";
 import { askBatch, type BatchPart } from "./batches.ts";

@@ -23,7 +23,7 @@ import {
 import { indexListIn, isSameIndex } from "../../server/state/indexes/index-list.ts";
 import { progressIn } from "../../server/state/indexes/index-rows.ts";
 import { sliceKeys } from "../../server/state/indexes/slices.ts";
-import { isActive } from "../../server/state/keys/known-features.ts";
+import { isActive } from "../../server/state/features/known-features.ts";
 import { checkIndexes, type IndexBacklog } from "./index-checks.ts";
 import type { SimWorld } from "./world.ts";
 

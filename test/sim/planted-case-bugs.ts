@@ -328,7 +328,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   {
     name: "once: a short life is a tenth of a second",
     aim: "upgrades",
-    file: "server/state/keys/stored-requests.ts",
+    file: "server/state/port/stored-requests.ts",
     find: "shortRequestKeptMs: number = 10 * minuteMs;",
     replace: "shortRequestKeptMs: number = 100;",
   },

@@ -54,7 +54,7 @@ export const plantedMemberBugs: readonly PlantedBug[] = [
   },
   {
     name: "members: an entry of a later version is skipped",
-    file: "server/state/keys/newer-entry.ts",
+    file: "server/state/features/newer-entry.ts",
     find: 'if (command === null || command.op === "newer") throw new NewerEntry(index);',
     replace:
       'if (command === null || command.op === "newer") {\n    return { op: "refused", detail: `entry ${index}` };\n  }',

@@ -10,7 +10,7 @@ import { commandForLog } from "../../server/replica/requests/command-answers.ts"
 import { encodeCommand } from "../../server/state/commands/command-codec.ts";
 import type { CommandResult } from "../../server/state/commands/command.ts";
 import { transactionOf, type TransactionCommand } from "../../server/state/commands/transaction.ts";
-import { isActive } from "../../server/state/keys/known-features.ts";
+import { isActive } from "../../server/state/features/known-features.ts";
 import type { Random } from "../raft/random.ts";
 import { keptMs, knownMs } from "./case-judge.ts";
 import type { SimWorld } from "./world.ts";

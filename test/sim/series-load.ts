@@ -6,7 +6,7 @@
 import { machineNumbers } from "../../server/state/commands/command-header.ts";
 import { encodeSeriesCommand } from "../../server/state/commands/series-codec.ts";
 import { bucketOf, type SeriesCommand } from "../../server/state/commands/series.ts";
-import { isActive } from "../../server/state/keys/known-features.ts";
+import { isActive } from "../../server/state/features/known-features.ts";
 import { seriesKey } from "../../server/state/series/series-rows.ts";
 import { treeTopOf } from "../../server/state/series/tree-rows.ts";
 import type { SimProcess } from "../../lab/process/process.ts";

@@ -16,7 +16,7 @@ import {
   tokenOfPlace,
 } from "../../server/state/rows/hidden-rows.ts";
 import { prefixRange } from "../../server/state/commands/key-range.ts";
-import type { StateMachine } from "../../server/state/keys/port.ts";
+import type { StateMachine } from "../../server/state/port/port.ts";
 import {
   transactionOf,
   type TransactionOperation,

@@ -8,7 +8,7 @@ import { bytesOfJson } from "../../client/values/entry.ts";
 import { WatchPlace } from "../../client/watch/watch-place.ts";
 import { watchReader } from "../../cmd/remote/remote-watch.ts";
 import { unreachable } from "../../server/base/assert.ts";
-import type { ChangeType } from "../../server/state/keys/changes.ts";
+import type { ChangeType } from "../../server/state/port/changes.ts";
 import { eventLines, serverSentEvents } from "../../server/store/format/event-json.ts";
 import type { WatchEvent } from "../../server/store/watching.ts";
 

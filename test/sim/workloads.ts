@@ -10,7 +10,7 @@ import {
 import type { Row } from "../../server/state/commands/row.ts";
 import { integerOfBytes } from "../../server/state/commands/integer.ts";
 import { afterKey } from "../../server/state/commands/key-range.ts";
-import type { StateMachine } from "../../server/state/keys/port.ts";
+import type { StateMachine } from "../../server/state/port/port.ts";
 import {
   transactionOf,
   type TransactionOperation,

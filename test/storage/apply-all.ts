@@ -2,7 +2,7 @@
 
 import type { LogEntry } from "../../server/raft/entry.ts";
 import type { CommandResult } from "../../server/state/commands/command.ts";
-import type { StateMachine } from "../../server/state/keys/port.ts";
+import type { StateMachine } from "../../server/state/port/port.ts";
 
 /** One result for each. */
 export const applyAll = (

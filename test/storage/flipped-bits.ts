@@ -10,7 +10,7 @@ import { index, term } from "../../server/raft/entry.ts";
 import { fingerprintBytes, type Command, type Query } from "../../server/state/commands/command.ts";
 import { prefixRange } from "../../server/state/commands/key-range.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
-import { knownFeatures } from "../../server/state/keys/known-features.ts";
+import { knownFeatures } from "../../server/state/features/known-features.ts";
 import { KeyValueStore, StateDamaged } from "../../storage/state/key-value-store.ts";
 import { pageBytes } from "../../storage/tables/schema.ts";
 import type { Random } from "../raft/random.ts";

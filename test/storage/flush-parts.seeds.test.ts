@@ -9,7 +9,7 @@ import { fingerprintBytes, type PlainCommand } from "../../server/state/commands
 import type { Row } from "../../server/state/commands/row.ts";
 import { rulesIn } from "../../server/state/rules.ts";
 import { execute } from "../../server/state/keys/execute.ts";
-import { requestKnownMs } from "../../server/state/keys/stored-requests.ts";
+import { requestKnownMs } from "../../server/state/port/stored-requests.ts";
 import type { KeyValueStore } from "../../storage/state/key-value-store.ts";
 import { index } from "../../server/raft/entry.ts";
 import {

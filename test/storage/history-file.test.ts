@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { index } from "../../server/raft/entry.ts";
-import type { SnapshotValue } from "../../server/state/keys/port.ts";
+import type { SnapshotValue } from "../../server/state/port/port.ts";
 import { DiskError } from "../../storage/disk/disk.ts";
 import { HistoryFile } from "../../storage/snapshots/history-file.ts";
 import { MemoryDisk, seeded } from "./memory-disk.ts";

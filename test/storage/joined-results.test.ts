@@ -11,7 +11,7 @@ import { encodeResult } from "../../server/state/commands/result-codec.ts";
 import { rulesIn } from "../../server/state/rules.ts";
 import { execute } from "../../server/state/keys/execute.ts";
 import { partKey } from "../../server/state/keys/joined-results.ts";
-import { dayLife, requestCount, requestKeptMs } from "../../server/state/keys/stored-requests.ts";
+import { dayLife, requestCount, requestKeptMs } from "../../server/state/port/stored-requests.ts";
 import { copyState, failing, withScene, type Scene } from "./store-scene.ts";
 
 const features = ["result-codes", "lasting-requests"];

@@ -7,7 +7,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { fingerprintBytes } from "../../server/state/commands/command.ts";
 import { requestsMax } from "../../server/state/earlier/earlier-requests.ts";
-import { dayLife } from "../../server/state/keys/stored-requests.ts";
+import { dayLife } from "../../server/state/port/stored-requests.ts";
 import { partKey } from "../../server/state/keys/joined-results.ts";
 import type { SqliteDatabase } from "../../storage/sqlite/port.ts";
 import { KnownKeys } from "../../storage/tables/queue-keys.ts";

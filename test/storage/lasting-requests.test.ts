@@ -22,7 +22,7 @@ import {
   requestKnownMs,
   requestQueues,
   shortRequestKeptMs,
-} from "../../server/state/keys/stored-requests.ts";
+} from "../../server/state/port/stored-requests.ts";
 import { Random } from "../raft/random.ts";
 import { copyState, failing, members, none, withScene, type Scene } from "./store-scene.ts";
 

@@ -3,8 +3,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
-import { knownFeatures } from "../../server/state/keys/known-features.ts";
-import { firstTokenOf, putJobInOrder } from "../../server/store/new-jobs.ts";
+import { knownFeatures } from "../../server/state/features/known-features.ts";
+import { firstTokenOf, putJobInOrder } from "../../server/api/operations/new-jobs.ts";
 import { withScene } from "./store-scene.ts";
 
 const plain = {

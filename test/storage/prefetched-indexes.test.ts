@@ -24,7 +24,7 @@ import {
 import { indexListIn } from "../../server/state/indexes/index-list.ts";
 import { entryRange } from "../../server/state/indexes/index-view.ts";
 import { stagesOf } from "../../server/state/keys/fetch-stages.ts";
-import type { Need } from "../../server/state/keys/prefetch.ts";
+import type { Need } from "../../server/state/port/prefetch.ts";
 import { machines } from "../../server/state/machines.ts";
 import { needsOfEntry, needsOfWrite } from "../../server/state/needs.ts";
 import type { WalkedState } from "../../storage/prefetch/need-walk.ts";

@@ -10,9 +10,9 @@ import * as assert from "uvu/assert";
 import type { Command, Query } from "../../server/state/commands/command.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
 import { stagesOf } from "../../server/state/keys/fetch-stages.ts";
-import type { Need } from "../../server/state/keys/prefetch.ts";
+import type { Need } from "../../server/state/port/prefetch.ts";
 import { needsOfCommand, needsOfEntry, needsOfQuery } from "../../server/state/needs.ts";
-import { firstTokenOf, putJobInOrder } from "../../server/store/new-jobs.ts";
+import { firstTokenOf, putJobInOrder } from "../../server/api/operations/new-jobs.ts";
 import type { WalkedState } from "../../storage/prefetch/need-walk.ts";
 import type { RowTable } from "../../storage/rows/row-table.ts";
 import {

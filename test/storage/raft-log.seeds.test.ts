@@ -4,7 +4,7 @@ import { crc32 } from "node:zlib";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { index, term, type LogEntry } from "../../server/raft/entry.ts";
-import { NewerEntry } from "../../server/state/keys/newer-entry.ts";
+import { NewerEntry } from "../../server/state/features/newer-entry.ts";
 import { DiskError } from "../../storage/disk/disk.ts";
 import { LogDamaged } from "../../storage/log/damage.ts";
 import { RaftLog, type OpenLogResult } from "../../storage/log/raft-log.ts";

@@ -3,7 +3,7 @@
 import { SimDisk } from "../../lab/world/disk.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { Watches } from "../../server/replica/watch/watches.ts";
-import { baseline } from "../../server/state/keys/known-features.ts";
+import { baseline } from "../../server/state/features/known-features.ts";
 import { HistoryFiles } from "../../storage/history/history-files.ts";
 import { Random } from "../raft/random.ts";
 import type { Scene } from "./store-scene.ts";

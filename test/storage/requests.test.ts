@@ -19,7 +19,7 @@ import {
   requestKeptMs,
   requestKnownMs,
   type RequestRecord,
-} from "../../server/state/keys/stored-requests.ts";
+} from "../../server/state/port/stored-requests.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";
 import { failing, members, roomy, withScene, type Scene } from "./store-scene.ts";

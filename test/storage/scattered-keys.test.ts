@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { configuration, encodeConfiguration } from "../../server/raft/configuration.ts";
-import { shortRequestKeptMs } from "../../server/state/keys/stored-requests.ts";
+import { shortRequestKeptMs } from "../../server/state/port/stored-requests.ts";
 import { KeyScatter } from "../../storage/tables/key-scatter.ts";
 import { members, none, withScene, type Scene } from "./store-scene.ts";
 

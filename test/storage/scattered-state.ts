@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
 import { isPlain } from "../../server/state/keys/fetch-stages.ts";
-import type { Need } from "../../server/state/keys/prefetch.ts";
+import type { Need } from "../../server/state/port/prefetch.ts";
 import { NeedWalk, type WalkedState } from "../../storage/prefetch/need-walk.ts";
 import { PageWalk } from "../../storage/prefetch/page-walk.ts";
 import { rootsIn } from "../../storage/prefetch/state-prefetcher.ts";

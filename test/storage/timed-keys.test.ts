@@ -6,9 +6,9 @@ import * as assert from "uvu/assert";
 import { scopedTo } from "../../server/api/access/key-scope.ts";
 import type { PlainCommand } from "../../server/state/commands/command.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
-import { automaticFeatures } from "../../server/state/keys/known-features.ts";
-import { shortRequestKeptMs } from "../../server/state/keys/stored-requests.ts";
-import { firstTokenOf, putJobInOrder } from "../../server/store/new-jobs.ts";
+import { automaticFeatures } from "../../server/state/features/known-features.ts";
+import { shortRequestKeptMs } from "../../server/state/port/stored-requests.ts";
+import { firstTokenOf, putJobInOrder } from "../../server/api/operations/new-jobs.ts";
 import { withScene } from "./store-scene.ts";
 
 const storedCount = 12_000;

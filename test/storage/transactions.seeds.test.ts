@@ -16,7 +16,7 @@ import {
   type TransactionOperation,
   type TransactionCommand,
 } from "../../server/state/commands/transaction.ts";
-import { requestKeptMs } from "../../server/state/keys/stored-requests.ts";
+import { requestKeptMs } from "../../server/state/port/stored-requests.ts";
 import { Random } from "../raft/random.ts";
 import { sharedNumbers } from "../harness/share.ts";
 import { MapRequests } from "../../lab/state/map-requests.ts";

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { StateView } from "../../server/state/keys/port.ts";
+import type { StateView } from "../../server/state/port/port.ts";
 import { NodeDisk } from "../../storage/disk/node-disk.ts";
 import { SortedView } from "../../storage/snapshots/sorted-view.ts";
 import { StateTally } from "../../storage/tables/row-check.ts";

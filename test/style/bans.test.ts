@@ -180,7 +180,7 @@ test("nothing waits between a message and its Ready, nor in storage", () => {
     "server/replica/loop/replica.ts",
     "server/replica/loop/pending-reads.ts",
     "server/replica/members/formation.ts",
-    "server/state/keys/port.ts",
+    "server/state/port/port.ts",
     "storage/log/segment.ts",
   ]) {
     assertBanned(path, "await log.sync();");

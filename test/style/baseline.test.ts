@@ -2,12 +2,12 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { baseline } from "../../server/state/keys/known-features.ts";
+import { baseline } from "../../server/state/features/known-features.ts";
 import { codeFiles, lineAt, type SourceFile } from "./source.ts";
 
 const exempt = [
   "server/state/earlier/",
-  "server/state/keys/known-features.ts",
+  "server/state/features/known-features.ts",
   // It reads the features of a backup.
   "storage/directory/group-making.ts",
 ];

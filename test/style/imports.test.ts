@@ -149,6 +149,7 @@ const layers = [
   ["app"],
   ["domains"],
   ["api", "replica"],
+  ["budget"],
   ["store", ""],
   ["state", "protocol"],
   ["raft", "socket"],

@@ -8,7 +8,7 @@ import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { StartError } from "../../../node/process/exit.ts";
 import { must } from "../../../server/base/assert.ts";
-import { NewerEntry } from "../../../server/state/keys/newer-entry.ts";
+import { NewerEntry } from "../../../server/state/features/newer-entry.ts";
 import { defaultKeyspace } from "../../../server/state/catalog/catalog.ts";
 import { closeQuietly } from "../../../storage/disk/closing-on-error.ts";
 import { tarLayout } from "../../../storage/snapshots/backup-tar.ts";

@@ -19,8 +19,8 @@ import { Fields, parseJson, reading } from "../../store/format/json-fields.ts";
 import type { Index, LogEntry } from "../../raft/entry.ts";
 import type { LogReader } from "../../raft/log-view.ts";
 import { queuePrefix, tokenOfPlace, type Queue } from "../../state/rows/hidden-rows.ts";
-import type { RowChanged } from "../../state/keys/changes.ts";
-import type { AppliedState, StateMachine } from "../../state/keys/port.ts";
+import type { RowChanged } from "../../state/port/changes.ts";
+import type { AppliedState, StateMachine } from "../../state/port/port.ts";
 import type { Rights, TokenInfo } from "../../store/tokens.ts";
 import { rightsFor, rightsIn } from "./rights.ts";
 

@@ -6,7 +6,7 @@
 import type { Failure } from "../../store/failure.ts";
 import { pathOf } from "../../store/format/key-path.ts";
 import { plainTargetOf } from "../../store/format/keyspace-path.ts";
-import type { ResponseBudget } from "../../store/response-budget.ts";
+import type { ResponseBudget } from "../../budget/response-budget.ts";
 import { BodyPieces } from "./pieces.ts";
 
 /** The part of a request that a route reads. A standard `Request` has this form too. */

@@ -6,7 +6,7 @@
 import { Buffer } from "node:buffer";
 import { CutOff } from "../../store/failure.ts";
 import { jsonLengthOf, jsonPieces } from "../../store/format/json-pieces.ts";
-import type { ResponseBudget, ResponseCharge } from "../../store/response-budget.ts";
+import type { ResponseBudget, ResponseCharge } from "../../budget/response-budget.ts";
 
 /** A body whose data is larger than this is sent in pieces. */
 export const wholeBodyBytesMax: number = 512 << 10;

@@ -42,7 +42,7 @@ import {
   tinyResponseBytesMax,
   type ResponseBudget,
   type ResponseCharge,
-} from "../../store/response-budget.ts";
+} from "../../budget/response-budget.ts";
 import { unmapped, type TrustedProxies } from "./trusted-proxies.ts";
 
 /** Executes the most frequent requests in place of the routes (`server/app/key-shortcut.ts`). */

@@ -4,7 +4,7 @@ import type { NodeId } from "../../raft/entry.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import type { JobSurroundings } from "../../store/job-surroundings.ts";
 import type { FailureDomain, KeyspacePort } from "../../store/keyspaces.ts";
-import type { ResponseBudget } from "../../store/response-budget.ts";
+import type { ResponseBudget } from "../../budget/response-budget.ts";
 import type { ClusterGuardOptions } from "../access/cluster-guard.ts";
 import type { Gate } from "../access/gate.ts";
 import type { WebGuardOptions } from "../access/web-guard.ts";

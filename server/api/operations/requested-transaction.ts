@@ -24,7 +24,7 @@ import {
   type TransactionWith,
 } from "../../store/format/transaction-json.ts";
 import type { NewJob } from "../../store/jobs.ts";
-import { firstTokenOf, putJobInOrder, type JobIds } from "../../store/new-jobs.ts";
+import { firstTokenOf, putJobInOrder, type JobIds } from "./new-jobs.ts";
 import { objectValues } from "./input.ts";
 import { newJobFields, newJobOf } from "./job-fields.ts";
 import { appendStepOf, stepFields, stepProblem, type RequestedStep } from "./step-fields.ts";

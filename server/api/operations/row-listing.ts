@@ -29,7 +29,7 @@ import type {
   Revised,
   RowSelection,
 } from "../../store/options.ts";
-import { lacksResponseRoom } from "../../store/response-budget.ts";
+import { lacksResponseRoom } from "../../budget/response-budget.ts";
 import type { ListAnswer } from "../../store/store.ts";
 import { expiringKeyJson, rowHeader } from "../../store/format/row-header.ts";
 import type { CommandStore } from "../../store/command-store.ts";

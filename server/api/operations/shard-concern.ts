@@ -9,7 +9,7 @@ import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";
 import type { Failure } from "../../store/failure.ts";
 import type { RowSelection } from "../../store/options.ts";
-import type { ResponseBudget } from "../../store/response-budget.ts";
+import type { ResponseBudget } from "../../budget/response-budget.ts";
 import type { Arrived, OperationAnswer } from "./operation.ts";
 
 export type ShardConcern =

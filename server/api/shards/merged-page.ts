@@ -12,7 +12,7 @@
 import { Buffer } from "node:buffer";
 import { compareKeys } from "../../state/commands/key-range.ts";
 import type { Failure, Result } from "../../store/failure.ts";
-import type { ResponseParts } from "../../store/response-budget.ts";
+import type { ResponseParts } from "../../budget/response-budget.ts";
 import type { HttpAnswer } from "../http/answer.ts";
 import { lastOfCursor, listedPartOf, pageBytesHeader } from "../operations/listing-fields.ts";
 import type { Arrived } from "../operations/operation.ts";

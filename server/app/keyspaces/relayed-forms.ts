@@ -11,7 +11,7 @@ import type { RelayedAnswer, RelayedRequest, RelayResult } from "../../replica/r
 import type { RelayAttempt } from "../../replica/relay/routing.ts";
 import type { Failure } from "../../store/failure.ts";
 import { plainTargetOf } from "../../store/format/keyspace-path.ts";
-import type { ResponseBudget } from "../../store/response-budget.ts";
+import type { ResponseBudget } from "../../budget/response-budget.ts";
 
 /** Has the failure, as JSON, if the first node has not read the body. Some operations ignore the body. */
 const unreadHeader = "x-kv-unread";

@@ -28,7 +28,7 @@ import { batchTransactionsMax } from "../../state/commands/batch.ts";
 import { ttlMsMax, type Query, type QueryResult } from "../../state/commands/command.ts";
 import { dateMsMax, dateMsMin } from "../../state/commands/dates.ts";
 import { prefixRange } from "../../state/commands/key-range.ts";
-import type { Need } from "../../state/keys/prefetch.ts";
+import type { Need } from "../../state/port/prefetch.ts";
 import { needsOfQuery } from "../../state/needs.ts";
 import type { Row } from "../../state/commands/row.ts";
 import { assert } from "../../base/assert.ts";
@@ -43,7 +43,7 @@ import type {
 } from "../../store/deno.ts";
 import { badRequest, notApplied, type Failure, type Result } from "../../store/failure.ts";
 import type { WriteOptions } from "../../store/options.ts";
-import { lacksResponseRoom } from "../../store/response-budget.ts";
+import { lacksResponseRoom } from "../../budget/response-budget.ts";
 import type { WatchAnswer } from "../../store/watching.ts";
 
 import { readMessage } from "./messages.ts";

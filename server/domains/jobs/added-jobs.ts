@@ -3,7 +3,7 @@
 import { tokensFrom } from "../../state/earlier/job-additions.ts";
 import { failedOperationIn } from "../../store/failure-reason.ts";
 import type { AddedAnswer, NewJob } from "../../store/jobs.ts";
-import { idOfJob } from "../../store/new-jobs.ts";
+import { idOfJob } from "../../api/operations/new-jobs.ts";
 import type { TransactionAnswer } from "../../store/store.ts";
 import { tokenInResults } from "./job-moves.ts";
 

@@ -24,7 +24,7 @@ import { jobStateIn, scheduleIn } from "../../state/jobs/job-state.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import { clocksOf, type JobSurroundings } from "../../store/job-surroundings.ts";
 import type { JobWrite, TakenJob, Taking } from "../../store/jobs.ts";
-import { idOfJob } from "../../store/new-jobs.ts";
+import { idOfJob } from "../../api/operations/new-jobs.ts";
 import type { Store, TransactionAnswer } from "../../store/store.ts";
 import { reasonIn } from "./job-info.ts";
 import { findJob } from "./job-lookup.ts";

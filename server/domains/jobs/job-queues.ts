@@ -64,7 +64,7 @@ import {
   type TakenJob,
   type Taking,
 } from "../../store/jobs.ts";
-import { firstTokenOf, jobIdsOf, putJobInOrder } from "../../store/new-jobs.ts";
+import { firstTokenOf, jobIdsOf, putJobInOrder } from "../../api/operations/new-jobs.ts";
 import type { Store } from "../../store/store.ts";
 import { addedAnswer } from "./added-jobs.ts";
 import { JobExchange, type AskedJobs, type Exchanged } from "./job-exchange.ts";
@@ -182,7 +182,7 @@ export class JobQueues {
   }
 
   /**
-   * Takes jobs as `exchange` does, but waits until a job is due or on its way (`store/waiting-takes.ts`). If none comes,
+   * Takes jobs as `exchange` does, but waits until a job is due or on its way (`server/domains/jobs/waiting-takes.ts`). If none comes,
    * nothing is written. `waited` says that the queue had no job to take at first.
    */
   async takeWaiting(

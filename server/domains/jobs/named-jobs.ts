@@ -9,7 +9,7 @@ import { operationsMax } from "../../state/commands/transaction.ts";
 import { indexKeyOf } from "../../state/jobs/job-index.ts";
 import { reusedIdIn } from "../../state/jobs/reused-ids.ts";
 import type { Failure } from "../../store/failure.ts";
-import { idInKeys, stemOf } from "../../store/new-jobs.ts";
+import { idInKeys, stemOf } from "../../api/operations/new-jobs.ts";
 import { findJob, type FoundJob, type StoredJob } from "./job-lookup.ts";
 import type { QueueAccess } from "./queue-access.ts";
 import { local } from "./queue-lanes.ts";

@@ -19,7 +19,7 @@ import { counted } from "../../store/format/counted.ts";
 import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { renderKey, renderValue } from "../../store/format/terminal-text.ts";
 import { jobCounts } from "../../store/jobs.ts";
-import { queueWithoutShardKey } from "../../store/new-jobs.ts";
+import { queueWithoutShardKey } from "../../api/operations/new-jobs.ts";
 import { jobBatchOperations } from "./batch-operations.ts";
 import { concurrencyCommand, controlOperations, retryCommand } from "./control-operations.ts";
 import {

@@ -55,7 +55,7 @@ import {
   idInKeys,
   jobIdsOf,
   putJobInOrder,
-} from "../../store/new-jobs.ts";
+} from "../../api/operations/new-jobs.ts";
 import { occurrenceAfter, type Timing } from "./calendar.ts";
 import { findJob } from "./job-lookup.ts";
 import { remove } from "./job-moves.ts";

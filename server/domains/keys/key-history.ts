@@ -15,7 +15,7 @@ import {
 import { sendOperation } from "../../api/operations/sending.ts";
 import { byKey } from "../../api/operations/shard-concern.ts";
 import { defaultLimits } from "../../limits.ts";
-import type { KeyVersion } from "../../state/keys/changes.ts";
+import type { KeyVersion } from "../../state/port/changes.ts";
 import {
   documented,
   namedObject,

@@ -7,7 +7,7 @@ import {
   smallResponseBytesMax,
   type ResponseBudget,
   type ResponseCharge,
-} from "../../store/response-budget.ts";
+} from "../../budget/response-budget.ts";
 import type { WatchEvent } from "../../store/watching.ts";
 
 export interface ShardEvent {

@@ -11,7 +11,7 @@ import { oneResultEach } from "../../state/earlier/job-additions.ts";
 import { shownValue, type Failure, type Result } from "../../store/failure.ts";
 import { resultJson } from "../../store/format/transaction-json.ts";
 import { recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";
-import { idOfJob, jobIdsOf, queueWithoutShardKey } from "../../store/new-jobs.ts";
+import { idOfJob, jobIdsOf, queueWithoutShardKey } from "../../api/operations/new-jobs.ts";
 import type { OnceOptions } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";
 import { firstKeyOf } from "../../store/transaction-keys.ts";

@@ -23,7 +23,7 @@ import type { FormedReplica } from "../../replica/requests/status.ts";
 import type { CatalogAnswer } from "../../replica/shards/catalog-access.ts";
 import { replicasReportIn, type ReplicasReport } from "../../replica/shards/replica-report.ts";
 import { hasLostMajority, type Catalog, type Keyspace } from "../../state/catalog/catalog.ts";
-import { isActive } from "../../state/keys/known-features.ts";
+import { isActive } from "../../state/features/known-features.ts";
 import type { MemberRemoval, MembersAnswer } from "../../store/cluster.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import type {

@@ -7,7 +7,7 @@
 import type { Result } from "../../store/failure.ts";
 import type { ListedPart } from "../../store/options.ts";
 import type { LeaseState, QueueKind, QueueState, SessionLists } from "../../store/sessions.ts";
-import type { ResponseBudget } from "../../store/response-budget.ts";
+import type { ResponseBudget } from "../../budget/response-budget.ts";
 import { defaultLimits } from "../../limits.ts";
 import type { Store } from "../../store/store.ts";
 import { integerOfBytes } from "../../state/commands/integer.ts";
@@ -22,7 +22,7 @@ import {
   queuePrefix,
   tokenOfPlace,
 } from "../../state/rows/hidden-rows.ts";
-import type { Prefetcher } from "../../state/keys/prefetch.ts";
+import type { Prefetcher } from "../../state/port/prefetch.ts";
 import type { LeaseContent } from "../../state/rows/leased-keys.ts";
 
 const sliceMs = 10;

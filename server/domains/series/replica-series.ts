@@ -53,7 +53,7 @@ import {
 } from "./checks.ts";
 import { planOf } from "./plan.ts";
 import { seriesPointBytes } from "../../state/commands/result-bytes.ts";
-import type { ResponseBudget } from "../../store/response-budget.ts";
+import type { ResponseBudget } from "../../budget/response-budget.ts";
 import { delay } from "../../base/delay.ts";
 
 export interface ReplicaSeriesOptions {

@@ -5,7 +5,7 @@ import { asNotice } from "../../protocol/envelope.ts";
 import type { PeerMessage } from "../../protocol/peer-message.ts";
 import { index, type Index } from "../../raft/entry.ts";
 import type { Checksums } from "../../replica/loop/replica-comparison.ts";
-import type { StateMachine } from "../../state/keys/port.ts";
+import type { StateMachine } from "../../state/port/port.ts";
 import { decodeJson, isCount } from "../../base/json.ts";
 import { encodeJson, shaped } from "../../protocol/peer-json.ts";
 

@@ -14,7 +14,7 @@ import { must } from "../../base/assert.ts";
 import { entryBytes, index, type Index, type Term } from "../../raft/entry.ts";
 import type { LogReader } from "../../raft/log-view.ts";
 import type { Append } from "../../raft/message.ts";
-import type { StateMachine } from "../../state/keys/port.ts";
+import type { StateMachine } from "../../state/port/port.ts";
 import { checksumsMessage, checksumsOf, type StateChecksums } from "./checksums.ts";
 import { SendRate } from "./send-rate.ts";
 

@@ -4,9 +4,9 @@ import type { PeerMessage } from "../../protocol/peer-message.ts";
 import type { Clock } from "../../ports.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
 import type { LogReader } from "../../raft/log-view.ts";
-import type { StateMachine } from "../../state/keys/port.ts";
+import type { StateMachine } from "../../state/port/port.ts";
 import type { StandbyState } from "../../store/standby.ts";
-import type { HeldRelease } from "../../state/keys/known-features.ts";
+import type { HeldRelease } from "../../state/features/known-features.ts";
 import type { SendRate } from "./send-rate.ts";
 import type { Source } from "./source.ts";
 

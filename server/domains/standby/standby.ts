@@ -31,7 +31,7 @@ import {
   type Index,
   type LogEntry,
 } from "../../raft/entry.ts";
-import { featuresOfRelease } from "../../state/keys/known-features.ts";
+import { featuresOfRelease } from "../../state/features/known-features.ts";
 import { areEqualChecksums } from "../../replica/loop/replica-comparison.ts";
 import { missingFeatures } from "../../replica/members/features.ts";
 import { AgeQuestions } from "./age-questions.ts";

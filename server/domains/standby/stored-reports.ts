@@ -3,7 +3,7 @@
 import { decodeJson } from "../../base/json.ts";
 import { prefixRange } from "../../state/commands/key-range.ts";
 import { queuePrefix, tokenOfPlace } from "../../state/rows/hidden-rows.ts";
-import type { StateMachine } from "../../state/keys/port.ts";
+import type { StateMachine } from "../../state/port/port.ts";
 
 /** Maximum number of reports of one kind that are read. */
 export const reportsMax = 64;

@@ -1,5 +1,5 @@
 /**
- * Fetches the rows of log entries before they are applied (`server/state/keys/prefetch.ts`).
+ * Fetches the rows of log entries before they are applied (`server/state/port/prefetch.ts`).
  *
  * While the state is cold, the keys of an entry are fetched as soon as the entry is in the log. So the reads of many entries
  * overlap with each other and with the sync. The rows of a range, of a lease, of expiry and of a slice for an index depend on
@@ -8,7 +8,7 @@
 
 import { index, type LogEntry, type Term } from "../../raft/entry.ts";
 import { indexListIn } from "../../state/indexes/index-list.ts";
-import type { Fetching, Need } from "../../state/keys/prefetch.ts";
+import type { Fetching, Need } from "../../state/port/prefetch.ts";
 import { needsOfEntry } from "../../state/needs.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 

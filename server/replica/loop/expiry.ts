@@ -14,7 +14,7 @@ import type { NodeId } from "../../raft/entry.ts";
 import type { Progress } from "../../raft/progress.ts";
 import { encodeCommand } from "../../state/commands/command-codec.ts";
 import { expiredPerEntry } from "../../state/rows/deadlines.ts";
-import { nextRequestEndMs } from "../../state/keys/stored-requests.ts";
+import { nextRequestEndMs } from "../../state/port/stored-requests.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 import { WavePace } from "./wave-pace.ts";
 

@@ -1,6 +1,6 @@
-/** Keeps writes in their order while the rows of some of them are fetched (`server/state/keys/prefetch.ts`). */
+/** Keeps writes in their order while the rows of some of them are fetched (`server/state/port/prefetch.ts`). */
 
-import type { Fetching } from "../../state/keys/prefetch.ts";
+import type { Fetching } from "../../state/port/prefetch.ts";
 
 /** With more waiting tasks, the oldest task runs without its rows. */
 const tasksMax = 4_096;

@@ -4,7 +4,7 @@
  */
 
 import type { HistoryStore } from "../../state/history/port.ts";
-import type { Prefetcher } from "../../state/keys/prefetch.ts";
+import type { Prefetcher } from "../../state/port/prefetch.ts";
 
 export interface HistoryBacklogOptions {
   readonly history: Pick<HistoryStore, "catchUp" | "isBehind" | "owedKeys">;

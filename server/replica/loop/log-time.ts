@@ -12,7 +12,7 @@
 
 import type { Clock, LogStore } from "../../ports.ts";
 import type { LogEntry, Term } from "../../raft/entry.ts";
-import type { StateMachine } from "../../state/keys/port.ts";
+import type { StateMachine } from "../../state/port/port.ts";
 
 /** The time of the newest entry in the log or, if the log is empty, of the newest applied one. */
 export function newestLogTime({

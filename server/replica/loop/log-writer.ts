@@ -4,7 +4,7 @@
  */
 
 import { entryBytes, type LogEntry } from "../../raft/entry.ts";
-import { refuseNewer } from "../../state/keys/newer-entry.ts";
+import { refuseNewer } from "../../state/features/newer-entry.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 
 export type LogWriterOptions = Pick<ReplicaParts, "disk" | "log" | "logTime" | "raft">;

@@ -31,7 +31,7 @@ import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";
 import { must } from "../../base/assert.ts";
 import { voters } from "../../raft/configuration.ts";
-import type { StateMachine } from "../../state/keys/port.ts";
+import type { StateMachine } from "../../state/port/port.ts";
 import { isCount } from "../../base/json.ts";
 import { asNotice } from "../../protocol/envelope.ts";
 import { encodeJson, nodeIdShape } from "../../protocol/peer-json.ts";

@@ -28,8 +28,8 @@ import {
   readCommandHeader,
 } from "../../state/commands/command-header.ts";
 import { indexListIn } from "../../state/indexes/index-list.ts";
-import { hasBaseline } from "../../state/keys/known-features.ts";
-import type { Fetching, Prefetcher } from "../../state/keys/prefetch.ts";
+import { hasBaseline } from "../../state/features/known-features.ts";
+import type { Fetching, Prefetcher } from "../../state/port/prefetch.ts";
 import { needsOfWrite } from "../../state/needs.ts";
 import { machines } from "../../state/machines.ts";
 import type { ReplicaParts } from "./replica-options.ts";

@@ -15,7 +15,7 @@ import { asRequest, asResponse } from "../../protocol/envelope.ts";
 import { memberOf, decodeConfiguration, type Configuration } from "../../raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../raft/entry.ts";
 import { encodeJson, nodeIdShape } from "../../protocol/peer-json.ts";
-import { knownFeatures } from "../../state/keys/known-features.ts";
+import { knownFeatures } from "../../state/features/known-features.ts";
 import type { ReplicaPorts } from "../../ports.ts";
 import type { Raft } from "../../raft/raft.ts";
 

@@ -26,7 +26,7 @@
  *
  * To add a feature:
  *
- *   - Add its name and release to `firstReleases` (`state/keys/known-features.ts`), with a comment that says what it changes.
+ *   - Add its name and release to `firstReleases` (`server/state/features/known-features.ts`), with a comment that says what it changes.
  *   - A leader asks `isActive(raft.configurations.newest.committed, name)` before it proposes an entry that
  *     needs the feature.
  *   - A state machine asks `rulesIn` (`server/state/rules.ts`) with its configuration as of the entry
@@ -46,8 +46,8 @@ import {
   knownFeatures,
   membersWithoutKeyspacesMax,
   missingOfBaseline,
-} from "../../state/keys/known-features.ts";
-import { NewerEntry } from "../../state/keys/newer-entry.ts";
+} from "../../state/features/known-features.ts";
+import { NewerEntry } from "../../state/features/newer-entry.ts";
 import type { PeerRejection } from "./rejection-reasons.ts";
 
 /** Features in force that a node with these does not know. */

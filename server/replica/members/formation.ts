@@ -29,7 +29,7 @@ import { must } from "../../base/assert.ts";
 import { configuration, type Configuration, type Member } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { majority } from "../../raft/quorum.ts";
-import { featuresForMembers } from "../../state/keys/known-features.ts";
+import { featuresForMembers } from "../../state/features/known-features.ts";
 
 /** A member as `--cluster` names it. */
 export type PlannedMember = Pick<Member, "id" | "raft" | "http">;

@@ -42,7 +42,7 @@ import {
   isActive,
   membersWithoutKeyspacesMax,
   type Feature,
-} from "../../state/keys/known-features.ts";
+} from "../../state/features/known-features.ts";
 import type { LeaderPlan } from "../../state/catalog/catalog-table.ts";
 import { setNewest } from "../../base/newest-entries.ts";
 import type { PeerActivity } from "../condition/peer-activity.ts";

@@ -8,7 +8,7 @@
  */
 
 import { membersMaxOf, missingFeatures } from "./features.ts";
-import { knownFeatures } from "../../state/keys/known-features.ts";
+import { knownFeatures } from "../../state/features/known-features.ts";
 import { judgePeer, type PlannedMember } from "./formation.ts";
 import type { PeerIdentity, PeerMember } from "../../protocol/peer-identity.ts";
 import { joinsSoonText, type PeerRejection } from "./rejection-reasons.ts";

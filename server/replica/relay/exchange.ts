@@ -6,7 +6,7 @@
  */
 
 import type { ExchangeProgress, RelayContent, RelayPart } from "../../protocol/relay-message.ts";
-import type { ResponseCharge } from "../../store/response-budget.ts";
+import type { ResponseCharge } from "../../budget/response-budget.ts";
 import type { RelaySession } from "./session.ts";
 
 export const noBodyBytes: Uint8Array = new Uint8Array(0);

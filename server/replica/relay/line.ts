@@ -3,7 +3,7 @@
 import type { Clock, Timer } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { RelayContent } from "../../protocol/relay-message.ts";
-import type { ResponseBudget } from "../../store/response-budget.ts";
+import type { ResponseBudget } from "../../budget/response-budget.ts";
 import type { RelayLimits } from "./relay-limits.ts";
 import type { RelayOptions } from "./relay.ts";
 

@@ -27,7 +27,7 @@ import type { Clock, Network, Random } from "../../ports.ts";
 import { unreachable } from "../../base/assert.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { RelayMessage } from "../../protocol/relay-message.ts";
-import { ResponseBudget } from "../../store/response-budget.ts";
+import { ResponseBudget } from "../../budget/response-budget.ts";
 import { RelayCaller } from "./caller.ts";
 import { RelayExecutor } from "./executor.ts";
 import { RelayLine } from "./line.ts";

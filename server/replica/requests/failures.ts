@@ -6,7 +6,7 @@ import type { ReadAnswer } from "../loop/pending-reads.ts";
 import type { WriteAnswer } from "../loop/pending-writes.ts";
 import { unreachable } from "../../base/assert.ts";
 import type { NodeId } from "../../raft/entry.ts";
-import { requestUse } from "../../state/keys/stored-requests.ts";
+import { requestUse } from "../../state/port/stored-requests.ts";
 import { spaceUseText } from "../../store/format/space-use.ts";
 
 const doubted: Failure = {

@@ -5,7 +5,7 @@
 
 import type { TimeShare } from "../../base/time-share.ts";
 import type { CountQuery, CountResult } from "../../state/commands/command.ts";
-import type { Fetching, Need } from "../../state/keys/prefetch.ts";
+import type { Fetching, Need } from "../../state/port/prefetch.ts";
 import { countedAtOnceMax, type KeyCount } from "../watch/key-count.ts";
 
 const sliceMs = 1;

@@ -1,4 +1,4 @@
-/** Keeps a query within the allowance of its read, and counts the bytes of its result (`server/store/response-budget.ts`). */
+/** Keeps a query within the allowance of its read, and counts the bytes of its result (`server/budget/response-budget.ts`). */
 
 import { isBytes } from "../../../client/wire/realms.ts";
 import { unreachable, assert } from "../../base/assert.ts";
@@ -11,7 +11,7 @@ import {
   type TransactionOperation,
 } from "../../state/commands/transaction.ts";
 import type { Result } from "../../store/failure.ts";
-import { noResponseRoom, type ReadMeter, type RoomWait } from "../../store/response-budget.ts";
+import { noResponseRoom, type ReadMeter, type RoomWait } from "../../budget/response-budget.ts";
 import {
   lookUpVersions,
   type PastReplica,

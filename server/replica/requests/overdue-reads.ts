@@ -10,7 +10,7 @@ import type { QueryResult } from "../../state/commands/command.ts";
 import { dateOf, isDate, isOverdue } from "../../state/commands/dates.ts";
 import type { Deadline } from "../../state/rows/deadlines.ts";
 import { deadlineOf, expireCommandsOf, namedKeysIn } from "../../state/keys/expire.ts";
-import type { Need } from "../../state/keys/prefetch.ts";
+import type { Need } from "../../state/port/prefetch.ts";
 import { staleFailure, type Failure } from "../../store/failure.ts";
 import type { DeadlineClock } from "../loop/deadline-clock.ts";
 import type { WriteAnswer } from "../loop/pending-writes.ts";

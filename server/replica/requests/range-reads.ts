@@ -30,7 +30,7 @@ import {
   type ReadOptions,
 } from "../../store/options.ts";
 import { badRequest, type Failure, type Result } from "../../store/failure.ts";
-import type { ReadMeter, RoomWait } from "../../store/response-budget.ts";
+import type { ReadMeter, RoomWait } from "../../budget/response-budget.ts";
 import type { CountAnswer, GetAnswer, KeyHistoryAnswer, ListAnswer } from "../../store/store.ts";
 import { historyBehind, lookUpAt, type PastReplica } from "./past-reads.ts";
 import { lookUpMetered, lookUpVersionsMetered } from "./metered-reads.ts";

@@ -10,7 +10,7 @@ import type { Row } from "../../state/commands/row.ts";
 import { readsIndex } from "../../state/indexes/index-view.ts";
 import { needOfIndexScan } from "../../state/keys/index-query-needs.ts";
 import { rangeBehind } from "../../state/keys/listing.ts";
-import type { Need, RangeNeed } from "../../state/keys/prefetch.ts";
+import type { Need, RangeNeed } from "../../state/port/prefetch.ts";
 import type { ReadTimer, RowReader, ScanOptions } from "../../state/rows/rows.ts";
 import type { KeptRows } from "./kept-rows.ts";
 

@@ -5,7 +5,7 @@ import type { Replica } from "../loop/replica.ts";
 import type { ReadAnswer } from "../loop/pending-reads.ts";
 import type { WriteAnswer } from "../loop/pending-writes.ts";
 import { index, type Index, type NodeId } from "../../raft/entry.ts";
-import type { Feature } from "../../state/keys/known-features.ts";
+import type { Feature } from "../../state/features/known-features.ts";
 import { notApplied, staleFailure, type Failure, type Result } from "../../store/failure.ts";
 import { hasShortLife, type OnceOptions, type ReadOptions } from "../../store/options.ts";
 import type { TraceAnswer } from "../../store/trace.ts";

@@ -22,9 +22,9 @@
  */
 
 import type { Query } from "../../state/commands/command.ts";
-import type { Prefetcher } from "../../state/keys/prefetch.ts";
+import type { Prefetcher } from "../../state/port/prefetch.ts";
 import type { Failure } from "../../store/failure.ts";
-import type { ReadMeter, ResponseBudget, RoomWait } from "../../store/response-budget.ts";
+import type { ReadMeter, ResponseBudget, RoomWait } from "../../budget/response-budget.ts";
 import type { KeyFollower } from "../watch/watches.ts";
 import { KeptRows } from "./kept-rows.ts";
 import { needOf, ReadSlice, sliceMs, SliceOver, type SliceRules } from "./read-slice.ts";

@@ -9,7 +9,7 @@ import { sourceId } from "../loop/leadership.ts";
 import type { Clock } from "../../ports.ts";
 import { memberOf, type Configuration, type MemberRole } from "../../raft/configuration.ts";
 import { index, term, type NodeId } from "../../raft/entry.ts";
-import { featuresOfRelease, type HeldRelease } from "../../state/keys/known-features.ts";
+import { featuresOfRelease, type HeldRelease } from "../../state/features/known-features.ts";
 import type { MemberInfo, MembersAnswer, ShownRole } from "../../store/cluster.ts";
 import { staleFailure, type Failure } from "../../store/failure.ts";
 import type { MemberStatus, Status } from "../../store/store.ts";

@@ -8,7 +8,7 @@ import { encodeCatalogCommand } from "../../state/catalog/catalog-command.ts";
 import type { CatalogTable } from "../../state/catalog/catalog-table.ts";
 import { featuresOfCatalog, type Catalog } from "../../state/catalog/catalog.ts";
 import { machineNumbers } from "../../state/commands/command-header.ts";
-import { isActive } from "../../state/keys/known-features.ts";
+import { isActive } from "../../state/features/known-features.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import type { Replica } from "../loop/replica.ts";
 import { noLeader, readFailure } from "../requests/failures.ts";

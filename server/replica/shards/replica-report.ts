@@ -5,7 +5,7 @@ import { decodeJson } from "../../base/json.ts";
 import { shaped } from "../../protocol/peer-json.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { LastEntry } from "../../state/catalog/last-entry.ts";
-import { requestUse } from "../../state/keys/stored-requests.ts";
+import { requestUse } from "../../state/port/stored-requests.ts";
 import type { Replica } from "../loop/replica.ts";
 import type { Replicas, KeptReplica } from "./replicas.ts";
 import type { ReplicaStatus } from "../loop/replica-status.ts";

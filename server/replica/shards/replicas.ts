@@ -37,7 +37,7 @@ import {
   type Shard,
 } from "../../state/catalog/catalog.ts";
 import type { LastEntry } from "../../state/catalog/last-entry.ts";
-import { isActive } from "../../state/keys/known-features.ts";
+import { isActive } from "../../state/features/known-features.ts";
 import type { ReplicaOptions } from "../loop/replica-options.ts";
 import type { Replica } from "../loop/replica.ts";
 import type { FormedReplica } from "../requests/status.ts";

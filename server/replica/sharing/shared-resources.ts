@@ -14,7 +14,7 @@
 
 import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";
-import { ResponseBudget } from "../../store/response-budget.ts";
+import { ResponseBudget } from "../../budget/response-budget.ts";
 import { NodeConditions } from "../condition/node-conditions.ts";
 import { DiskRoom, type DiskShare } from "./disk-room.ts";
 import { PermitQueue } from "./snapshot-permits.ts";

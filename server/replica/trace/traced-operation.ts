@@ -11,7 +11,7 @@ import { decodeSeriesCommand } from "../../state/commands/series-codec.ts";
 import type { SeriesCommand } from "../../state/commands/series.ts";
 import type { TransactionOperation } from "../../state/commands/transaction.ts";
 import type { LogEntry } from "../../raft/entry.ts";
-import { commandOf } from "../../state/keys/newer-entry.ts";
+import { commandOf } from "../../state/features/newer-entry.ts";
 import { tracedKeysMax, type WriteTrace } from "../../store/trace.ts";
 
 type TracedOperation = Pick<WriteTrace, "operation" | "keys">;

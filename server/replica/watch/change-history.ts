@@ -9,7 +9,7 @@
 import { firstWhere } from "../../state/commands/first-where.ts";
 import { must } from "../../base/assert.ts";
 import { index, type Index } from "../../raft/entry.ts";
-import type { ChangeType, RowChanged } from "../../state/keys/changes.ts";
+import type { ChangeType, RowChanged } from "../../state/port/changes.ts";
 import type { Row, RowRevisions } from "../../state/commands/row.ts";
 
 export interface RetainedChange {

@@ -3,7 +3,7 @@
 import { isBytes } from "../../../client/wire/realms.ts";
 import { index, type Index } from "../../raft/entry.ts";
 import type { Row, RowRevisions } from "../../state/commands/row.ts";
-import type { HistoryRow, SavedHistory, SnapshotValue } from "../../state/keys/port.ts";
+import type { HistoryRow, SavedHistory, SnapshotValue } from "../../state/port/port.ts";
 import { ChangeHistory, type RetainedChange, type HistoryBounds } from "./change-history.ts";
 import { isCount } from "../../base/json.ts";
 

@@ -14,7 +14,7 @@ import {
   firstKey,
   type KeyRange,
 } from "../../state/commands/key-range.ts";
-import type { RowChanged } from "../../state/keys/changes.ts";
+import type { RowChanged } from "../../state/port/changes.ts";
 import { isHidden } from "../../state/rows/hidden-rows.ts";
 
 const allKeys: KeyRange = { start: firstKey, end: afterEveryKey };

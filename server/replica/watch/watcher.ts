@@ -21,7 +21,7 @@ import {
 } from "../../state/history/port.ts";
 import type { RetainedChange, ChangeHistory } from "./change-history.ts";
 import { isWatched, rangesOf, type Watched } from "./watch-index.ts";
-import type { ResponseBudget } from "../../store/response-budget.ts";
+import type { ResponseBudget } from "../../budget/response-budget.ts";
 import type { ChangeEvent, WatchEvent } from "../../store/watching.ts";
 
 /**

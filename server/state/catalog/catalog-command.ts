@@ -6,7 +6,7 @@
 import type { LogEntry } from "../../raft/entry.ts";
 import { commandHeaderBytes } from "../commands/command-header.ts";
 import type { CommandResult } from "../commands/command.ts";
-import { NewerEntry } from "../keys/newer-entry.ts";
+import { NewerEntry } from "../features/newer-entry.ts";
 import type { Rows } from "../rows/rows.ts";
 
 /** The beginning of the keys of the catalog. The *name* of a row is the rest of its key. */

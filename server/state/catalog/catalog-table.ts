@@ -7,8 +7,8 @@ import { shardDepthDefault, type ShardLayout } from "../../../client/wire/shard-
 import type { NodeId } from "../../raft/entry.ts";
 import { prefixRange } from "../commands/key-range.ts";
 import type { Row } from "../commands/row.ts";
-import type { RowChanged } from "../keys/changes.ts";
-import type { StateMachine } from "../keys/port.ts";
+import type { RowChanged } from "../port/changes.ts";
+import type { StateMachine } from "../port/port.ts";
 import { catalogPrefix, type CatalogWrite } from "./catalog-command.ts";
 import { emptyCatalog, evictedNodes, type Catalog, type Keyspace, type Shard } from "./catalog.ts";
 import { groupedBy } from "../commands/grouped.ts";

@@ -117,7 +117,7 @@ export interface RefusedResult {
 
 /**
  * The entry contains a command that only a later version of kv knows. This is never a result, because the
- * node stops before it applies such an entry (`server/state/keys/newer-entry.ts`).
+ * node stops before it applies such an entry (`server/state/features/newer-entry.ts`).
  */
 export interface NewerCommand {
   readonly op: "newer";

@@ -3,7 +3,7 @@
  * is a code, followed by its fields in a fixed order.
  *
  * A later version that adds a condition or an operation must use the next code. At a code that this version
- * does not know, the node stops (`server/state/keys/newer-entry.ts`).
+ * does not know, the node stops (`server/state/features/newer-entry.ts`).
  */
 
 import { isBytes } from "../../../client/wire/realms.ts";

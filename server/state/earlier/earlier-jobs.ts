@@ -11,7 +11,7 @@ import {
 import type { JobObservers } from "../jobs/job-index.ts";
 import type { JobRules } from "../jobs/job-rules.ts";
 import { fieldsOf, firstFields, takenState, usesSteps } from "../jobs/job-state.ts";
-import type { Feature } from "../keys/known-features.ts";
+import type { Feature } from "../features/known-features.ts";
 
 export function earlierJobRules(newest: JobRules, has: (feature: Feature) => boolean): JobRules {
   let rules = newest;

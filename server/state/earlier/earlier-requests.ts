@@ -9,7 +9,7 @@ import {
   requestsBytesMax,
   type NewRecord,
 } from "../keys/once.ts";
-import { dayLife, requestBytes, requestCount, type RequestStore } from "../keys/stored-requests.ts";
+import { dayLife, requestBytes, requestCount, type RequestStore } from "../port/stored-requests.ts";
 
 /** Maximum number of stored requests before the feature `lasting-requests`. */
 export const requestsMax = 250_000;

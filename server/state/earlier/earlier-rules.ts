@@ -25,7 +25,7 @@
  * changes one of those must keep its old form. The samples in `test/released` have the hashes to compare with.
  */
 
-import type { Feature } from "../keys/known-features.ts";
+import type { Feature } from "../features/known-features.ts";
 import { attachProblem } from "../keys/lease-operations.ts";
 import type { Rules } from "../keys/newest-rules.ts";
 import { deadlinesMax } from "./deadline-limit.ts";

@@ -3,7 +3,7 @@
 import type { Index } from "../../raft/entry.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import type { Row } from "../commands/row.ts";
-import type { KeyVersion } from "../keys/changes.ts";
+import type { KeyVersion } from "../port/changes.ts";
 import {
   mergeRows,
   withTtl,

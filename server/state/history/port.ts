@@ -19,7 +19,7 @@
 import type { Index } from "../../raft/entry.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
-import type { KeyVersion, RowChanged } from "../keys/changes.ts";
+import type { KeyVersion, RowChanged } from "../port/changes.ts";
 import type { ReadTimer, RowChange, ScanOptions } from "../rows/rows.ts";
 import type { HistoryCopies } from "./copy-port.ts";
 

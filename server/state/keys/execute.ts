@@ -16,7 +16,7 @@ import type {
   PlainCommand,
   PutCommand,
 } from "../commands/command.ts";
-import { writeDeno } from "./deno-execution.ts";
+import { writeDeno } from "../deno/deno-execution.ts";
 import { expire } from "./expire.ts";
 import { concernsJobs } from "../jobs/job-index.ts";
 import { findRequest } from "./joined-results.ts";
@@ -24,7 +24,7 @@ import { decodeResult } from "../commands/result-codec.ts";
 import { executeOnce, onceResultBytesMax } from "./once.ts";
 import type { Rows } from "../rows/rows.ts";
 import type { Rules } from "./newest-rules.ts";
-import type { RequestStore } from "./stored-requests.ts";
+import type { RequestStore } from "../port/stored-requests.ts";
 import { transact } from "./transact.ts";
 import { resultBytesMax, transactionOf, type FailedResult } from "../commands/transaction.ts";
 

@@ -7,7 +7,7 @@ import { namedKeysMax, type ExpireCommand, type ExpiredResult } from "../command
 import { isOverdue, type Moment } from "../commands/dates.ts";
 import { expiredPerEntry } from "../rows/deadlines.ts";
 import { heldDatesKey, leaseOfKey } from "../rows/hidden-rows.ts";
-import type { Need } from "./prefetch.ts";
+import type { Need } from "../port/prefetch.ts";
 import type { RowReader, Rows, RowState } from "../rows/rows.ts";
 
 /** Deletes overdue rows until `expiredPerEntry` is reached. A lease is deleted together with all its keys. */

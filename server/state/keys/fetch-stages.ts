@@ -1,7 +1,7 @@
-/** Fetches needs that come in stages (`StagesNeed` in `prefetch.ts`). */
+/** Fetches needs that come in stages (`StagesNeed` in `server/state/port/prefetch.ts`). */
 
 import type { RowReader } from "../rows/rows.ts";
-import type { Fetching, Need, PlainNeed, Stages } from "./prefetch.ts";
+import type { Fetching, Need, PlainNeed, Stages } from "../port/prefetch.ts";
 
 export const isPlain = (need: Need): need is PlainNeed => need.kind !== "stages";
 

@@ -1,11 +1,11 @@
 /**
- * The rows that a query of an index will read (`prefetch.ts`): a batch of entries, the rows that they lead to, the next
+ * The rows that a query of an index will read (`server/state/port/prefetch.ts`): a batch of entries, the rows that they lead to, the next
  * batch, and so on. The entries are read from the state, because the database file lacks the newest ones.
  */
 
 import type { KeyRange } from "../commands/key-range.ts";
 import { rangeBehind } from "./listing.ts";
-import type { RangeNeed, Stages, StagesNeed } from "./prefetch.ts";
+import type { RangeNeed, Stages, StagesNeed } from "../port/prefetch.ts";
 import { ScanEffort, type RowReader } from "../rows/rows.ts";
 import { idOfEntry, keyOfEntry } from "../indexes/index-rows.ts";
 import { searchEffort } from "../indexes/index-view.ts";

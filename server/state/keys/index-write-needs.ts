@@ -1,5 +1,5 @@
 /**
- * The rows of indexes that writes and slices will read and change (`prefetch.ts`).
+ * The rows of indexes that writes and slices will read and change (`server/state/port/prefetch.ts`).
  *
  * | command | stages |
  * |---|---|
@@ -17,7 +17,7 @@ import { Buffer } from "node:buffer";
 import type { FieldIndexCommand } from "../commands/field-index.ts";
 import { afterKey, prefixRange, type KeyRange } from "../commands/key-range.ts";
 import { noBytes } from "../commands/row.ts";
-import type { KeyNeed, Need, PlannedRow, RangeNeed, Stages, StagesNeed } from "./prefetch.ts";
+import type { KeyNeed, Need, PlannedRow, RangeNeed, Stages, StagesNeed } from "../port/prefetch.ts";
 import { firstKeysIn, type RowReader } from "../rows/rows.ts";
 import { objectIn } from "../indexes/field-encoding.ts";
 import { fieldsOf, skippedFields, storedFields } from "../indexes/index-entries.ts";

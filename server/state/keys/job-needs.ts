@@ -10,7 +10,7 @@ import {
 } from "../commands/job-rows.ts";
 import type { AppendStepOperation } from "../commands/transaction.ts";
 import { prefixRange } from "../commands/key-range.ts";
-import type { KeyNeed, PlainNeed, PlannedRow, Stages, StagesNeed } from "./prefetch.ts";
+import type { KeyNeed, PlainNeed, PlannedRow, Stages, StagesNeed } from "../port/prefetch.ts";
 import { firstKeysIn, type RowReader } from "../rows/rows.ts";
 import { jobGroupKeyOf, laneOfState, rangeOfJobGroup } from "../jobs/job-groups.ts";
 import { indexKeyOf } from "../jobs/job-index.ts";

@@ -24,7 +24,7 @@ import {
   type RequestReader,
   type RequestRecord,
   type RequestStore,
-} from "./stored-requests.ts";
+} from "../port/stored-requests.ts";
 
 // These limits change the replicated state, so they must be equal in all versions.
 

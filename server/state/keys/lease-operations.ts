@@ -14,7 +14,7 @@ import {
   queuePrefix,
   tokenOfPlace,
 } from "../rows/hidden-rows.ts";
-import type { Rows } from "../rows/rows.ts";
+import { hasRoomFor, type Rows } from "../rows/rows.ts";
 import {
   type TransactionOperation,
   type TransactionOperationResult,
@@ -23,10 +23,6 @@ import {
 } from "../commands/transaction.ts";
 
 const leaseGone = (lease: number): Failed => rejected("leaseGone", null, lease);
-
-/** Whether the row may get a deadline. */
-export const hasRoomFor = ({ deadlines }: Rows, key: string): boolean =>
-  deadlines.countMax === Infinity || deadlines.count < deadlines.countMax || deadlines.has(key);
 
 export const tooManyDeadlines = ({ deadlines }: Rows): Failed =>
   rejected("deadlinesFull", null, deadlines.countMax);

@@ -10,7 +10,7 @@
  *
  * A key with a short life is deleted after `shortRequestKeptMs`. Until then the request gets its result.
  *
- * Keys and results are part of the replicated state (`stored-requests.ts`), so they are equal on all nodes and
+ * Keys and results are part of the replicated state (`server/state/port/stored-requests.ts`), so they are equal on all nodes and
  * survive what the rows survive. Only time deletes a key. A small result is stored with its key. Large results are
  * stored apart, and the oldest are deleted early if they have too many bytes. The key then still tells the
  * revision at which the request was executed. The results of a batch are always stored with its key, because each of
@@ -39,7 +39,7 @@ import {
   type RequestRecord,
   type RequestStore,
   type ResultLimits,
-} from "./stored-requests.ts";
+} from "../port/stored-requests.ts";
 
 /** Maximum bytes of the large results of one life. */
 export const requestsBytesMax: number = 64 << 20;

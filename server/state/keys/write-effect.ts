@@ -23,7 +23,7 @@ import { addsSoleOccurrence } from "../jobs/dormant-schedules.ts";
 import { isGateKey } from "../jobs/job-gate.ts";
 import { findRequest } from "./joined-results.ts";
 import type { Rules } from "./newest-rules.ts";
-import type { StateMachine } from "./port.ts";
+import type { StateMachine } from "../port/port.ts";
 import {
   isCallResult,
   isJobState,
@@ -38,7 +38,7 @@ import {
   rowSize,
 } from "./row-sizes.ts";
 import { Overlay, type RowReader, type RowState, type Rows } from "../rows/rows.ts";
-import { requestBytes, requestKnownMs, shortRequestKeptMs } from "./stored-requests.ts";
+import { requestBytes, requestKnownMs, shortRequestKeptMs } from "../port/stored-requests.ts";
 import { indexGrowthOf } from "./index-growth.ts";
 
 /**

@@ -319,3 +319,7 @@ export class Overlay implements Rows {
     }
   }
 }
+
+/** Whether the row may get a deadline. */
+export const hasRoomFor = ({ deadlines }: Rows, key: string): boolean =>
+  deadlines.countMax === Infinity || deadlines.count < deadlines.countMax || deadlines.has(key);

@@ -1,6 +1,6 @@
 /** Describes the contents that fill the space of a shard, for a rejected write and for `kv keyspace show`. */
 
-import type { RequestUse } from "../../state/keys/stored-requests.ts";
+import type { RequestUse } from "../../state/port/stored-requests.ts";
 import { byteSizeText } from "./byte-size.ts";
 import { counted } from "./counted.ts";
 

@@ -8,7 +8,7 @@ import { must } from "../../../server/base/assert.ts";
 import { configuration } from "../../../server/raft/configuration.ts";
 import { index } from "../../../server/raft/entry.ts";
 import { indexListKey, textOf } from "../../../server/state/indexes/index-rows.ts";
-import { requestKnownMs } from "../../../server/state/keys/stored-requests.ts";
+import { requestKnownMs } from "../../../server/state/port/stored-requests.ts";
 import { isHidden } from "../../../server/state/rows/hidden-rows.ts";
 import { scopedTest } from "../../e2e/scope.ts";
 import { members, none } from "../../storage/store-scene.ts";

@@ -15,8 +15,8 @@ import { index, nodeId, term, type LogEntry } from "../../../server/raft/entry.t
 import { frameCommand, machineNumbers } from "../../../server/state/commands/command-header.ts";
 import type { CommandResult } from "../../../server/state/commands/command.ts";
 import type { Row } from "../../../server/state/commands/row.ts";
-import { knownFeatures } from "../../../server/state/keys/known-features.ts";
-import type { AppliedState } from "../../../server/state/keys/port.ts";
+import { knownFeatures } from "../../../server/state/features/known-features.ts";
+import type { AppliedState } from "../../../server/state/port/port.ts";
 import { applyCommand } from "../../../server/state/machines.ts";
 import { NodeDisk } from "../../../storage/disk/node-disk.ts";
 import { tarLayout } from "../../../storage/snapshots/backup-tar.ts";

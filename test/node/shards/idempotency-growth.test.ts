@@ -8,7 +8,7 @@ import {
   keyGrowthOf,
   type GrowingReplica,
 } from "../../../node/shards/idempotency-growth.ts";
-import { dayLife, indexedRequestBytes } from "../../../server/state/keys/stored-requests.ts";
+import { dayLife, indexedRequestBytes } from "../../../server/state/port/stored-requests.ts";
 
 const [minuteMs, hourMs] = [60_000, 3_600_000];
 const nowMs = 100 * hourMs;

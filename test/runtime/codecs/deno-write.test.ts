@@ -20,8 +20,8 @@ import { dateMsMax, dateMsMin, dateOf } from "../../../server/state/commands/dat
 import { decodeResult, encodeResult } from "../../../server/state/commands/result-codec.ts";
 import type { Row } from "../../../server/state/commands/row.ts";
 import { index } from "../../../server/raft/entry.ts";
-import { writeDeno } from "../../../server/state/keys/deno-execution.ts";
-import { readV8Number, writeV8Number } from "../../../server/state/keys/v8-number.ts";
+import { writeDeno } from "../../../server/state/deno/deno-execution.ts";
+import { readV8Number, writeV8Number } from "../../../server/state/deno/v8-number.ts";
 import { MapRows } from "../../../lab/state/map-rows.ts";
 import { Random } from "../../raft/random.ts";
 

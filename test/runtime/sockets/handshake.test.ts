@@ -14,7 +14,7 @@ import { encodeHello, nonceBytes } from "../../../server/replica/peers/handshake
 import type { PeerRejection } from "../../../server/replica/members/rejection-reasons.ts";
 import { judgePeer } from "../../../server/replica/members/formation.ts";
 import { must } from "../../../server/base/assert.ts";
-import { knownFeatures } from "../../../server/state/keys/known-features.ts";
+import { knownFeatures } from "../../../server/state/features/known-features.ts";
 import { membersMax } from "../../../server/raft/configuration.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { Random } from "../../raft/random.ts";

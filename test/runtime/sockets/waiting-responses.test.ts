@@ -6,7 +6,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { listen } from "../../../server/api/http/server.ts";
 import { defaultLimits } from "../../../server/limits.ts";
-import { ResponseBudget } from "../../../server/store/response-budget.ts";
+import { ResponseBudget } from "../../../server/budget/response-budget.ts";
 import { TestStore } from "../../server/test-store.ts";
 import { listenOptions } from "../../server/raw-http.ts";
 import { TestTime } from "../../test-time.ts";

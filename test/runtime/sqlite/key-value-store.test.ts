@@ -6,7 +6,7 @@ import { must } from "../../../server/base/assert.ts";
 import { encodeConfiguration } from "../../../server/raft/configuration.ts";
 import { index, type LogEntry } from "../../../server/raft/entry.ts";
 import { commandHeaderBytes } from "../../../server/state/commands/command-header.ts";
-import { NewerEntry } from "../../../server/state/keys/newer-entry.ts";
+import { NewerEntry } from "../../../server/state/features/newer-entry.ts";
 import { Random } from "../../raft/random.ts";
 import { applyAll } from "../../storage/apply-all.ts";
 import {

@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { readFileSync, statSync } from "node:fs";
-import type { Need } from "../../../server/state/keys/prefetch.ts";
+import type { Need } from "../../../server/state/port/prefetch.ts";
 import { skipped } from "../../harness/skipped.ts";
 import { fillScattered, scatteredKey } from "../../storage/scattered-state.ts";
 import { copyState, withScene, withSceneFor, type Scene } from "../../storage/store-scene.ts";

@@ -6,7 +6,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { must } from "../../../server/base/assert.ts";
 import { encodeConfiguration } from "../../../server/raft/configuration.ts";
-import type { RowBatch, StateRecovery, StateView } from "../../../server/state/keys/port.ts";
+import type { RowBatch, StateRecovery, StateView } from "../../../server/state/port/port.ts";
 import { SqliteStateView } from "../../../storage/state/state-view.ts";
 import { applyAll } from "../../storage/apply-all.ts";
 import { driver, members, none, roomy, withScene, type Scene } from "../../storage/store-scene.ts";

@@ -5,7 +5,7 @@ import type { ConnectionServices } from "../../../server/api/http/connection.ts"
 import { http1Limits } from "../../../server/api/http/http-limits.ts";
 import { defaultLimits } from "../../../server/limits.ts";
 import type { StreamSocket } from "../../../server/socket/socket.ts";
-import { ResponseBudget } from "../../../server/store/response-budget.ts";
+import { ResponseBudget } from "../../../server/budget/response-budget.ts";
 import { TestTime } from "../../test-time.ts";
 
 export const idleSocket: StreamSocket = {

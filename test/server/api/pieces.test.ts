@@ -10,7 +10,7 @@ import { readOutputPieces, writeMessage } from "../../../server/domains/deno/mes
 import { decodeProtobuf } from "../../../server/domains/deno/protobuf.ts";
 import { defaultLimits } from "../../../server/limits.ts";
 import { jsonPieces } from "../../../server/store/format/json-pieces.ts";
-import { noResponseRoom, ResponseBudget } from "../../../server/store/response-budget.ts";
+import { noResponseRoom, ResponseBudget } from "../../../server/budget/response-budget.ts";
 import { Random } from "../../raft/random.ts";
 import { TestStore } from "../test-store.ts";
 import { appOf } from "../raw-http.ts";

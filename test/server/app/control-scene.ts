@@ -10,7 +10,7 @@ import type { Replica } from "../../../server/replica/loop/replica.ts";
 import { watchesOf } from "../../../server/replica/requests/watching.ts";
 import { catalogPrefix } from "../../../server/state/catalog/catalog-command.ts";
 import { CatalogTable } from "../../../server/state/catalog/catalog-table.ts";
-import type { ChangeSink } from "../../../server/state/keys/changes.ts";
+import type { ChangeSink } from "../../../server/state/port/changes.ts";
 import { TestTime } from "../../test-time.ts";
 
 export const head = {

@@ -10,7 +10,7 @@ import type {
 } from "../../../server/state/commands/transaction.ts";
 import type { Result } from "../../../server/store/failure.ts";
 import { rangeOf } from "../../../server/store/options.ts";
-import { noResponseRoom } from "../../../server/store/response-budget.ts";
+import { noResponseRoom } from "../../../server/budget/response-budget.ts";
 import { SimulatedNodes } from "../nodes-scene.ts";
 import { storeOf, untilSettled } from "../simulated-store.ts";
 

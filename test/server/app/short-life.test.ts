@@ -3,8 +3,8 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { scopedTo } from "../../../server/api/access/key-scope.ts";
-import { isActive, knownFeatures } from "../../../server/state/keys/known-features.ts";
-import { dayLife, requestCount, shortLife } from "../../../server/state/keys/stored-requests.ts";
+import { isActive, knownFeatures } from "../../../server/state/features/known-features.ts";
+import { dayLife, requestCount, shortLife } from "../../../server/state/port/stored-requests.ts";
 import { SimulatedNodes } from "../nodes-scene.ts";
 import { storeOf, untilSettled } from "../simulated-store.ts";
 

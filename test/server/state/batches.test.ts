@@ -20,8 +20,8 @@ import {
 } from "../../../server/state/commands/transaction.ts";
 import { rulesIn } from "../../../server/state/rules.ts";
 import { execute } from "../../../server/state/keys/execute.ts";
-import { knownFeatures } from "../../../server/state/keys/known-features.ts";
-import { requestKeptMs } from "../../../server/state/keys/stored-requests.ts";
+import { knownFeatures } from "../../../server/state/features/known-features.ts";
+import { requestKeptMs } from "../../../server/state/port/stored-requests.ts";
 import type { TransactEachAnswer } from "../../../server/store/store.ts";
 import { SimulatedNodes } from "../nodes-scene.ts";
 import { storeOf, untilSettled } from "../simulated-store.ts";

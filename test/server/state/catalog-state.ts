@@ -6,7 +6,7 @@ import { index, nodeId, term } from "../../../server/raft/entry.ts";
 import { CatalogTable } from "../../../server/state/catalog/catalog-table.ts";
 import { newShard, type Shard } from "../../../server/state/catalog/catalog.ts";
 import { frameCommand, machineNumbers } from "../../../server/state/commands/command-header.ts";
-import { knownFeatures } from "../../../server/state/keys/known-features.ts";
+import { knownFeatures } from "../../../server/state/features/known-features.ts";
 import { TestMachine } from "../test-machine.ts";
 
 export function catalogState() {

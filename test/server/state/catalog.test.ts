@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { encodeCatalogCommand } from "../../../server/state/catalog/catalog-command.ts";
 import { CatalogTable } from "../../../server/state/catalog/catalog-table.ts";
 import { emptyCatalog, newShard, type Shard } from "../../../server/state/catalog/catalog.ts";
-import { NewerEntry } from "../../../server/state/keys/newer-entry.ts";
+import { NewerEntry } from "../../../server/state/features/newer-entry.ts";
 import { catalogState, sampleShard } from "./catalog-state.ts";
 
 const utf8 = new TextEncoder();

@@ -15,7 +15,7 @@ import {
 import { concurrencyKey } from "../../../server/state/jobs/job-gate.ts";
 import { indexKeyOf } from "../../../server/state/jobs/job-index.ts";
 import { execute } from "../../../server/state/keys/execute.ts";
-import type { Feature } from "../../../server/state/keys/known-features.ts";
+import type { Feature } from "../../../server/state/features/known-features.ts";
 import { rulesIn } from "../../../server/state/rules.ts";
 
 const withExchanges: readonly Feature[] = ["job-steps"];

@@ -34,9 +34,9 @@ import {
 import { jobStateIn, triedState, untriedState } from "../../../server/state/jobs/job-state.ts";
 import { rulesIn } from "../../../server/state/rules.ts";
 import { execute } from "../../../server/state/keys/execute.ts";
-import { baseline, knownFeatures } from "../../../server/state/keys/known-features.ts";
+import { baseline, knownFeatures } from "../../../server/state/features/known-features.ts";
 import type { JobOptions } from "../../../server/store/jobs.ts";
-import { firstTokenOf, putJobInOrder } from "../../../server/store/new-jobs.ts";
+import { firstTokenOf, putJobInOrder } from "../../../server/api/operations/new-jobs.ts";
 
 const idOf = (token: string): string => partsOfToken(token)?.id ?? "";
 

@@ -4,12 +4,12 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { rejectionCode } from "../../../server/state/commands/rejection.ts";
 import { index } from "../../../server/raft/entry.ts";
-import { WatchedRows, type RowChanged } from "../../../server/state/keys/changes.ts";
+import { WatchedRows, type RowChanged } from "../../../server/state/port/changes.ts";
 import type { Command, CommandResult } from "../../../server/state/commands/command.ts";
 import type { Row } from "../../../server/state/commands/row.ts";
 import { rulesIn } from "../../../server/state/rules.ts";
 import { execute } from "../../../server/state/keys/execute.ts";
-import type { Feature } from "../../../server/state/keys/known-features.ts";
+import type { Feature } from "../../../server/state/features/known-features.ts";
 import { list } from "../../../server/state/keys/listing.ts";
 import { rangeOf } from "../../../server/store/options.ts";
 import {

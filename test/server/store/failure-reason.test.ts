@@ -14,7 +14,7 @@ import {
 } from "../../../server/replica/members/rejection-reasons.ts";
 import { failedOperationIn, ofOperation } from "../../../server/store/failure-reason.ts";
 import { conflict, failureReason } from "../../../server/store/failure.ts";
-import { lacksResponseRoom, noResponseRoom } from "../../../server/store/response-budget.ts";
+import { lacksResponseRoom, noResponseRoom } from "../../../server/budget/response-budget.ts";
 
 const overloadedShard = (detail: string) =>
   failureOfShard(

@@ -19,7 +19,7 @@
 import type { Room } from "../../../protocol/peer-message.ts";
 import { assert, unreachable } from "../../../base/assert.ts";
 import type { HistoryStore } from "../../../state/history/port.ts";
-import type { StateMachine } from "../../../state/keys/port.ts";
+import type { StateMachine } from "../../../state/port/port.ts";
 import {
   historyFactor,
   spareForHistory,

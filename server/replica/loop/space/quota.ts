@@ -6,7 +6,7 @@
  * Writes that the leader has accepted are never taken back, so the data can exceed the quota by the writes in flight.
  */
 
-import type { StateMachine } from "../../../state/keys/port.ts";
+import type { StateMachine } from "../../../state/port/port.ts";
 import { reserveBytesMax, type Shortage } from "./space-reserve.ts";
 
 export interface QuotaOptions {

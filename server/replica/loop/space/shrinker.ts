@@ -9,7 +9,7 @@
  *   the disk is low or full                          `shrinkTickBytes` in each tick, however long that takes
  */
 
-import type { ResponseBudget } from "../../../store/response-budget.ts";
+import type { ResponseBudget } from "../../../budget/response-budget.ts";
 import type { ReplicaPorts } from "../../../ports.ts";
 import type { Traffic } from "../../sharing/traffic.ts";
 import type { DiskMonitor } from "./disk-monitor.ts";

@@ -29,7 +29,7 @@
 import type { Index } from "../../../raft/entry.ts";
 import { chainLinkIn } from "../../../state/commands/command-codec.ts";
 import { machineNumbers, type MachineNumber } from "../../../state/commands/command-header.ts";
-import type { StateMachine } from "../../../state/keys/port.ts";
+import type { StateMachine } from "../../../state/port/port.ts";
 import type { EffectState, WriteEffect, WritePurpose } from "../../../state/keys/write-effect.ts";
 import { machines } from "../../../state/machines.ts";
 

@@ -16,7 +16,7 @@ import { JobQueues } from "../../../../server/domains/jobs/job-queues.ts";
 import { ReplicaStore } from "../../../../server/app/replica-store.ts";
 import { watchesOf } from "../../../../server/replica/requests/watching.ts";
 import { nodeId, type NodeId } from "../../../../server/raft/entry.ts";
-import { knownFeatures } from "../../../../server/state/keys/known-features.ts";
+import { knownFeatures } from "../../../../server/state/features/known-features.ts";
 import { prefixRange } from "../../../../server/state/commands/key-range.ts";
 import { transactionOf } from "../../../../server/state/commands/transaction.ts";
 import type { Clock } from "../../../../server/ports.ts";

@@ -13,7 +13,7 @@ import type { Command } from "../../../../server/state/commands/command.ts";
 import type { Row } from "../../../../server/state/commands/row.ts";
 import { transactionOf } from "../../../../server/state/commands/transaction.ts";
 import type { Index } from "../../../../server/raft/entry.ts";
-import { WatchedRows, type ChangeSink } from "../../../../server/state/keys/changes.ts";
+import { WatchedRows, type ChangeSink } from "../../../../server/state/port/changes.ts";
 import { rulesIn } from "../../../../server/state/rules.ts";
 import { execute } from "../../../../server/state/keys/execute.ts";
 import { list } from "../../../../server/state/keys/listing.ts";

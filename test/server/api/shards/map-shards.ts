@@ -21,7 +21,7 @@ import { defaultLimits, type Limits } from "../../../../server/limits.ts";
 import { must } from "../../../../server/base/assert.ts";
 import { badRequest } from "../../../../server/store/failure.ts";
 import { queryOf } from "../../../../server/store/format/key-path.ts";
-import { ResponseBudget } from "../../../../server/store/response-budget.ts";
+import { ResponseBudget } from "../../../../server/budget/response-budget.ts";
 import { TestStore } from "../../test-store.ts";
 import { optionsOf } from "../../raw-http.ts";
 import { TestTime } from "../../../test-time.ts";

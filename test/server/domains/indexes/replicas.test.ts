@@ -7,7 +7,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { must } from "../../../../server/base/assert.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
-import { automaticFeatures } from "../../../../server/state/keys/known-features.ts";
+import { automaticFeatures } from "../../../../server/state/features/known-features.ts";
 import type { Failure } from "../../../../server/store/failure.ts";
 import type { FileSyncs } from "../../../../storage/state/checkpoint.ts";
 import type { KeyValueStore } from "../../../../storage/state/key-value-store.ts";

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { requestKeptMs, requestKnownMs } from "../../../../server/state/keys/stored-requests.ts";
+import { requestKeptMs, requestKnownMs } from "../../../../server/state/port/stored-requests.ts";
 import { client } from "../../asker.ts";
 
 const under = (key: string, body?: string): RequestInit => ({

@@ -13,7 +13,7 @@ import {
 } from "../../../../server/store/long-poll.ts";
 import { must } from "../../../../server/base/assert.ts";
 import { index, lostEntriesMax } from "../../../../server/raft/entry.ts";
-import type { RowChanged } from "../../../../server/state/keys/changes.ts";
+import type { RowChanged } from "../../../../server/state/port/changes.ts";
 import { openWatch } from "../../../../server/replica/requests/watching.ts";
 import { Watches } from "../../../../server/replica/watch/watches.ts";
 import type { WatchBatches } from "../../../../server/store/watching.ts";

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { encodeCommand } from "../../../../server/state/commands/command-codec.ts";
-import { automaticFeatures } from "../../../../server/state/keys/known-features.ts";
+import { automaticFeatures } from "../../../../server/state/features/known-features.ts";
 import {
   frameCommand,
   machineIn,

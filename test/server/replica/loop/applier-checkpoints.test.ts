@@ -8,7 +8,7 @@ import { defaultLimits } from "../../../../server/limits.ts";
 import type { AppliedChecksums } from "../../../../server/replica/loop/replica-comparison.ts";
 import { index, type LogEntry, type Index } from "../../../../server/raft/entry.ts";
 import type { Raft } from "../../../../server/raft/raft.ts";
-import type { StateMachine } from "../../../../server/state/keys/port.ts";
+import type { StateMachine } from "../../../../server/state/port/port.ts";
 
 const limits = { ...defaultLimits, flushBytes: 100, checkpointBytes: 1_000 };
 

@@ -19,7 +19,7 @@ import { transactionOf } from "../../../../server/state/commands/transaction.ts"
 import { progressIn } from "../../../../server/state/indexes/index-rows.ts";
 import { partsIn } from "../../../../server/state/indexes/removed-keys.ts";
 import { buildBytesMax, dueSlices, sliceKeys } from "../../../../server/state/indexes/slices.ts";
-import { isActive, knownFeatures } from "../../../../server/state/keys/known-features.ts";
+import { isActive, knownFeatures } from "../../../../server/state/features/known-features.ts";
 import type { FileSyncs } from "../../../../storage/state/checkpoint.ts";
 import type { KeyValueStore } from "../../../../storage/state/key-value-store.ts";
 import { checkIndexes } from "../../../sim/index-checks.ts";

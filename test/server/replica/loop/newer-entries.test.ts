@@ -9,7 +9,7 @@ import type { PeerMessage } from "../../../../server/protocol/peer-message.ts";
 import { decodePeerMessage, PeerEncoder } from "../../../../server/replica/peers/peer-codec.ts";
 import { must } from "../../../../server/base/assert.ts";
 import { index, term, type NodeId } from "../../../../server/raft/entry.ts";
-import { NewerEntry } from "../../../../server/state/keys/newer-entry.ts";
+import { NewerEntry } from "../../../../server/state/features/newer-entry.ts";
 import { SimulatedNodes } from "../../nodes-scene.ts";
 
 /** Command 99 of a later version. */

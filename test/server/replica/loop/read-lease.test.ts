@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { defaultLimits } from "../../../../server/limits.ts";
 import type { PeerMessage } from "../../../../server/protocol/peer-message.ts";
 import type { NodeId } from "../../../../server/raft/entry.ts";
-import { knownFeatures } from "../../../../server/state/keys/known-features.ts";
+import { knownFeatures } from "../../../../server/state/features/known-features.ts";
 import { RaftLog } from "../../../../storage/log/raft-log.ts";
 import { SimulatedNodes } from "../../nodes-scene.ts";
 

@@ -14,14 +14,14 @@ import {
   type Member,
 } from "../../../../server/raft/configuration.ts";
 import { index, nodeId, term, type NodeId } from "../../../../server/raft/entry.ts";
-import { NewerEntry } from "../../../../server/state/keys/newer-entry.ts";
+import { NewerEntry } from "../../../../server/state/features/newer-entry.ts";
 import {
   baseline,
   hasBaseline,
   isActive,
   isKnownFeature,
   type Feature,
-} from "../../../../server/state/keys/known-features.ts";
+} from "../../../../server/state/features/known-features.ts";
 import { SimulatedNodes } from "../../nodes-scene.ts";
 
 const member = (id: number, role: Member["role"] = "voter"): Member => ({

@@ -8,7 +8,7 @@ import { formedConfiguration } from "../../../../server/replica/members/formatio
 import { nextStep } from "../../../../server/replica/members/member-change.ts";
 import type { ClusterAnswer } from "../../../../server/replica/members/membership.ts";
 import { Roster } from "../../../../server/replica/members/roster.ts";
-import { baseline } from "../../../../server/state/keys/known-features.ts";
+import { baseline } from "../../../../server/state/features/known-features.ts";
 import { SimulatedNodes } from "../../nodes-scene.ts";
 
 const address = (id: number) => ({ id: nodeId(id), raft: `raft-${id}:1`, http: `http-${id}:1` });

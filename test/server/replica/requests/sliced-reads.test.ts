@@ -11,7 +11,7 @@ import { prefixRange } from "../../../../server/state/commands/key-range.ts";
 import { transactionOf } from "../../../../server/state/commands/transaction.ts";
 import type { ReadTimer, RowReader } from "../../../../server/state/rows/rows.ts";
 import { list } from "../../../../server/state/keys/listing.ts";
-import { ResponseBudget } from "../../../../server/store/response-budget.ts";
+import { ResponseBudget } from "../../../../server/budget/response-budget.ts";
 import { withSceneFor, type Scene } from "../../../storage/store-scene.ts";
 
 const whole: ListQuery = {

@@ -6,7 +6,7 @@ import type { Row } from "../../../../server/state/commands/row.ts";
 import { KeyCounting } from "../../../../server/replica/requests/key-counting.ts";
 import { TimeShare } from "../../../../server/base/time-share.ts";
 import { index } from "../../../../server/raft/entry.ts";
-import { WatchedRows } from "../../../../server/state/keys/changes.ts";
+import { WatchedRows } from "../../../../server/state/port/changes.ts";
 import { count } from "../../../../server/state/keys/listing.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
 import { Watches } from "../../../../server/replica/watch/watches.ts";

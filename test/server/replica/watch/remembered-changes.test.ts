@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { index } from "../../../../server/raft/entry.ts";
-import { WatchedRows } from "../../../../server/state/keys/changes.ts";
+import { WatchedRows } from "../../../../server/state/port/changes.ts";
 import type { Command } from "../../../../server/state/commands/command.ts";
 import type { Row } from "../../../../server/state/commands/row.ts";
 import { rulesIn } from "../../../../server/state/rules.ts";
@@ -12,7 +12,7 @@ import {
   transactionOf,
   type TransactionOperation,
 } from "../../../../server/state/commands/transaction.ts";
-import type { HistoryRow, SavedHistory } from "../../../../server/state/keys/port.ts";
+import type { HistoryRow, SavedHistory } from "../../../../server/state/port/port.ts";
 import { eventJson } from "../../../../server/store/format/event-json.ts";
 import type { WatchEvent } from "../../../../server/store/watching.ts";
 import { Watches } from "../../../../server/replica/watch/watches.ts";

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { index, type Index } from "../../../../server/raft/entry.ts";
-import { WatchedRows } from "../../../../server/state/keys/changes.ts";
+import { WatchedRows } from "../../../../server/state/port/changes.ts";
 import type { Command } from "../../../../server/state/commands/command.ts";
 import type { Row } from "../../../../server/state/commands/row.ts";
 import { rulesIn } from "../../../../server/state/rules.ts";

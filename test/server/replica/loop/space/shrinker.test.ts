@@ -6,7 +6,7 @@ import { TimeShare } from "../../../../../server/base/time-share.ts";
 import { defaultLimits as limits } from "../../../../../server/limits.ts";
 import { Shrinker } from "../../../../../server/replica/loop/space/shrinker.ts";
 import { Traffic } from "../../../../../server/replica/sharing/traffic.ts";
-import type { Fetching } from "../../../../../server/state/keys/prefetch.ts";
+import type { Fetching } from "../../../../../server/state/port/prefetch.ts";
 
 function node({
   pageMs = 1,

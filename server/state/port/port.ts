@@ -5,15 +5,15 @@
  * same order. Applying is a function of the rows and the entry alone: it reads no clock and no random
  * number. So all nodes have equal rows, equal results and equal hashes.
  *
- * This folder has the rules, without files or SQLite. `storage/state/` implements the interface
+ * `server/state` has the rules, without files or SQLite. `storage/state/` implements the interface
  * `StateMachine` on disk, and the simulator implements it in memory.
  *
  *   log entry ─► command ─► execute ─┬─► put, delete           ─► rows ─► result
  *                                    └─► transact ─► overlay ──►  rows ─► result
  *
- * 1. `newer-entry.ts` reads the command of the entry, or stops the node if only a later version knows it.
- * 2. `execute.ts` runs the command. `once.ts` runs an idempotent request at most once.
- * 3. `transact.ts` collects the changes of a transaction in an overlay (`rows.ts`), and writes them to the
+ * 1. `server/state/features/newer-entry.ts` reads the command of the entry, or stops the node if only a later version knows it.
+ * 2. `server/state/keys/execute.ts` runs the command. `server/state/keys/once.ts` runs an idempotent request at most once.
+ * 3. `server/state/keys/transact.ts` collects the changes of a transaction in an overlay (`rows.ts`), and writes them to the
  *    rows if all operations succeed. Leases and the queues of locks are rows too (`hidden-rows.ts`).
  * 4. `changes.ts` reports each change to the watchers.
  *

@@ -1,5 +1,5 @@
 /**
- * The stored requests of `once.ts`, and the interface of their store.
+ * The stored requests of `server/state/keys/once.ts`, and the interface of their store.
  *
  * The records are in queues. All records of a queue have the same life, so they are added at its end and
  * deleted at its front. The queues share one table: each has its own range of numbers.
@@ -71,7 +71,7 @@ export interface RequestRecord extends RequestPosition {
   readonly key: string;
   /** Hash of the request. It detects another request with an equal key. */
   readonly fingerprint: Uint8Array;
-  /** The result, as `encodeResult` writes it, or the results of several entries (`joined-results.ts`). */
+  /** The result, as `encodeResult` writes it, or the results of several entries (`server/state/keys/joined-results.ts`). */
   readonly answer: Uint8Array;
 }
 

@@ -6,21 +6,13 @@
  * take that has waited longest. `server/domains/jobs/job-queues.ts` has the other reasons to end a wait.
  */
 
-import { isWallLane, partsOfToken } from "../state/commands/job-rows.ts";
-import type { TransactionCommand, TransactionOperation } from "../state/commands/transaction.ts";
+import { isWallLane, partsOfToken } from "../../state/commands/job-rows.ts";
+import type { TransactionCommand, TransactionOperation } from "../../state/commands/transaction.ts";
+import type { WaitingTake } from "../../store/job-surroundings.ts";
 
 interface Timers {
   after(ms: number, run: () => void): { cancel(): void };
   soon(run: () => void): void;
-}
-
-export interface WaitingTake {
-  /** Resolves to whether a job is on its way. */
-  readonly ended: Promise<boolean>;
-  /** Aborts after the end, once the replica has sent its entries. An abort is slow, and then overlaps with their sync. */
-  readonly signal: AbortSignal;
-  /** Further calls do nothing. */
-  readonly end: (hasJob: boolean) => void;
 }
 
 export class WaitingTakes {

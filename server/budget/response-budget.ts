@@ -30,8 +30,8 @@
  */
 
 import { TimeShare } from "../base/time-share.ts";
-import { noResponseRoomText } from "./failure-reason.ts";
-import { failureReason, type Failure } from "./failure.ts";
+import { noResponseRoomText } from "../store/failure-reason.ts";
+import { failureReason, type Failure } from "../store/failure.ts";
 
 /** `server/limits.ts` explains them. */
 export interface ResponseLimits {

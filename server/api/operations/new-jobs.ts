@@ -10,12 +10,12 @@ import {
   retryMsDefault,
   wallLane,
   type JobState,
-} from "../state/commands/job-rows.ts";
-import type { PutJobOperation } from "../state/commands/transaction.ts";
-import { laneOfJobGroup } from "../state/jobs/job-groups.ts";
-import { firstReusedId, stemOfHash } from "../state/jobs/reused-ids.ts";
-import { shownValue } from "./failure.ts";
-import type { NewJob } from "./jobs.ts";
+} from "../../state/commands/job-rows.ts";
+import type { PutJobOperation } from "../../state/commands/transaction.ts";
+import { laneOfJobGroup } from "../../state/jobs/job-groups.ts";
+import { firstReusedId, stemOfHash } from "../../state/jobs/reused-ids.ts";
+import { shownValue } from "../../store/failure.ts";
+import type { NewJob } from "../../store/jobs.ts";
 
 /** The detail of an error. `segments` says how many the name needs, such as "2 segments". */
 export const queueWithoutShardKey = (queue: string, segments: string): string =>

@@ -15,8 +15,7 @@ import {
   type DenoWriteCommand,
   type DenoWriteResult,
 } from "../commands/deno-write.ts";
-import { hasRoomFor } from "./lease-operations.ts";
-import { Overlay, type RowReader, type Rows } from "../rows/rows.ts";
+import { hasRoomFor, Overlay, type RowReader, type Rows } from "../rows/rows.ts";
 import { readV8Number, writeV8Number } from "./v8-number.ts";
 
 export function writeDeno(

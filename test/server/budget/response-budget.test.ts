@@ -8,7 +8,7 @@ import {
   ResponseBudget,
   smallResponseBytesMax,
   tinyResponseBytesMax,
-} from "../../../server/store/response-budget.ts";
+} from "../../../server/budget/response-budget.ts";
 import { TestTime } from "../../test-time.ts";
 
 const mebibyte = 1 << 20;
