@@ -23,8 +23,8 @@ export const plantedHistoryBugs: readonly PlantedBug[] = [
     name: "history: a start uses files that end before its state",
     aim: "watches",
     file: "storage/history/segment.ts",
-    find: "if (waypoint.revision !== point.revision || waypoint.entryChain !== point.entryChain) continue;",
-    replace: "if (waypoint.revision > point.revision) continue;",
+    find: "if (waypoint.revision !== point.revision || waypoint.entryChain !== point.entryChain)",
+    replace: "if (waypoint.revision > point.revision)",
   },
   {
     name: "history: the floor stays when a generation is deleted",

@@ -175,9 +175,9 @@ export class ShardCallers {
     const { clients, coverage, time } = this.#world;
     const { kv, keys, input, write } = call;
     const client = clients.indexOf(kv) + 1;
-    const pairs = keys.map((key) => `${client} ${key}`);
-    if (pairs.some((pair) => this.#busy.has(pair))) return;
-    for (const pair of pairs) this.#busy.add(pair);
+    const busyNames = keys.map((key) => `${client} ${key}`);
+    if (busyNames.some((name) => this.#busy.has(name))) return;
+    for (const name of busyNames) this.#busy.add(name);
     const ids = keys.map((key) => history.begin(client, key, input, time.nowMs));
     try {
       const output = await write();
@@ -188,7 +188,7 @@ export class ShardCallers {
       for (const id of ids) history[isUndone ? "failed" : "unknown"](id);
       throw error;
     } finally {
-      for (const pair of pairs) this.#busy.delete(pair);
+      for (const name of busyNames) this.#busy.delete(name);
     }
   }
 
