@@ -75,7 +75,7 @@ while :; do
   read -r namespace strategy replicas generation observed revision <<END
 $fields
 END
-  [ "$strategy" = OnDelete ] || fail "the StatefulSet kv has the strategy $strategy; follow $manual#adopt-an-installation-of-130"
+  [ "$strategy" = OnDelete ] || fail "the StatefulSet kv has the strategy $strategy; follow $manual#adopt-an-installation-without-the-chart"
 
   reason='' outdated='' unready='' down='' running='' is_broken='' count=0
   if [ "$observed" = "$generation" ]; then

@@ -12,7 +12,7 @@ leave a failed release, and removing that release deletes the StatefulSet, also 
 {{- end }}
 {{- with (lookup "apps/v1" "StatefulSet" .Release.Namespace "kv").spec }}
   {{- if ne .updateStrategy.type "OnDelete" }}
-    {{- fail (printf "the StatefulSet kv has rolling updates, which can take the majority. First run the kubectl patch of %s#adopt-an-installation-of-130" $manual) }}
+    {{- fail (printf "the StatefulSet kv has rolling updates, which can take the majority. First run the kubectl patch of %s#adopt-an-installation-without-the-chart" $manual) }}
   {{- end }}
   {{- $pods := int .replicas }}
   {{- if and $pods (ne $pods $replicas) }}
