@@ -247,6 +247,7 @@ export class NodeServer {
       cluster: () => this.#member,
       relay: () => this.http.keyspaces.relay,
       following: () => this.#following,
+      versionWarnings: () => this.#peers.versionWarnings,
       programWarnings: () => [...this.blocked.warnings, ...(this.#objects.warnings?.() ?? [])],
       certificateWarning: () => this.http.certificates?.warning ?? needed.warning,
       catalogChanged: () => this.#following.shards?.follow(),

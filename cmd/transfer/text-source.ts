@@ -1,6 +1,6 @@
 /**
- * Decodes a file or a pipe to text, piece by piece. The encoding is that of the flag, or that of the byte
- * order mark, or UTF-8. No encoding is guessed.
+ * Decodes a file or a pipe to text, piece by piece. The encoding is that of the byte order mark, or that
+ * of the flag, or UTF-8. No encoding is guessed.
  */
 
 import { tarStart } from "../../storage/snapshots/backup-tar.ts";
@@ -14,6 +14,8 @@ const heldLengthMax = 8 << 20;
 
 /** The first bytes of files that are not text, and what to do with them. */
 const foreign: readonly (readonly [start: string, advice: string])[] = [
+  ["fffe0000", "is UTF-32; save it as UTF-8 first"],
+  ["0000feff", "is UTF-32; save it as UTF-8 first"],
   ["1f8b", "is compressed; use: gunzip -c FILE | kv import"],
   ["28b52ffd", "is compressed; use: zstd -dc FILE | kv import"],
   ["504b0304", "is a workbook or another archive; save it as CSV (UTF-8) first"],
@@ -65,12 +67,11 @@ export class TextSource {
       decoder ??= decoderFor(chunk, this.#encoding);
       const { text, isValid } = decoder.decode(chunk);
       this.#countLines(text);
-      if (!isValid) this.problem = new InputProblem(this.#lineEnds + 1, notText(decoder.encoding));
+      if (!isValid) this.problem = new InputProblem(this.#lineEnds + 1, decoder.problem);
       yield text;
       if (!isValid) return;
     }
-    if (decoder?.end() === false)
-      this.problem = new BrokenEnd(this.#lineEnds + 1, notText(decoder.encoding));
+    if (decoder?.end() === false) this.problem = new BrokenEnd(this.#lineEnds + 1, decoder.problem);
   }
 
   /** The first chunk has at least `startBytes` bytes, or is the whole input. */
@@ -93,8 +94,13 @@ export class TextSource {
   }
 }
 
-const notText = (encoding: string): string =>
-  `is not ${encoding.toUpperCase()}; name the encoding of the input, such as --encoding windows-1252`;
+const byteOrderMarks = [
+  ["efbbbf", "utf-8"],
+  ["fffe", "utf-16le"],
+  ["feff", "utf-16be"],
+] as const;
+
+const otherEncoding = "name the encoding of the input, such as --encoding windows-1252";
 
 /** Throws an `InputProblem` if `start` is not the beginning of a text. */
 function decoderFor(start: Uint8Array, encoding: string | undefined): StrictDecoder {
@@ -105,29 +111,30 @@ function decoderFor(start: Uint8Array, encoding: string | undefined): StrictDeco
     const dump = "etcdctl get --prefix '' -w json";
     throw new InputProblem(null, `is a snapshot of etcd; import the output of ${dump}`);
   }
-  if (encoding !== undefined) return new StrictDecoder(encoding);
-  if (hex.startsWith("fffe")) return new StrictDecoder("utf-16le");
-  if (hex.startsWith("feff")) return new StrictDecoder("utf-16be");
+  const stated = byteOrderMarks.find(([first]) => hex.startsWith(first))?.[1];
+  if (stated !== undefined) return new StrictDecoder(stated, "the input is damaged, or cut off");
+  if (encoding !== undefined) return new StrictDecoder(encoding, otherEncoding);
   // UTF-16 without its mark can be valid UTF-8, so the decoder would accept it.
   if (start.subarray(0, 2).includes(0)) {
     const remedy = "name its encoding, such as --encoding utf-16le or --encoding utf-16be";
     throw new InputProblem(null, `has a zero byte at its start, and no byte order mark; ${remedy}`);
   }
-  return new StrictDecoder("utf-8");
+  return new StrictDecoder("utf-8", otherEncoding);
 }
 
 const stream = { stream: true };
 
 /** A `TextDecoder` does not say where the wrong byte is. So a second one stays a chunk behind, and repeats a chunk that fails. */
 class StrictDecoder {
-  readonly encoding: string;
+  /** The message for a line with a wrong byte. */
+  readonly problem: string;
   readonly #ahead: TextDecoder;
   readonly #behind: TextDecoder;
 
-  constructor(label: string) {
+  constructor(label: string, advice: string) {
     this.#ahead = new TextDecoder(label, { fatal: true });
     this.#behind = new TextDecoder(label, { fatal: true });
-    this.encoding = this.#ahead.encoding;
+    this.problem = `is not ${this.#ahead.encoding.toUpperCase()}; ${advice}`;
   }
 
   /** If the chunk is not valid, `text` ends before the first wrong byte. */

@@ -31,7 +31,7 @@ function parseHold(setting: Setting): HeldRelease {
   const { text, from } = setting;
   if (!/^1\.[1-3]\.0$/.test(text)) return oneOf(heldReleases)(setting);
   throw new UsageError(
-    `${from} ${text} is too old for this version: restart all nodes on 1.4.0 without the hold first, or stop all nodes and start all of them without it`,
+    `${from} ${text} is too old for this version: put the earlier version back, and restart each node on 1.4.0 without the hold first; or stop all nodes and start all of them without it`,
   );
 }
 

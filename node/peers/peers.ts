@@ -6,7 +6,7 @@
 
 import { formatAddress, parseAddress } from "../../server/socket/address.ts";
 import { lackOfBaseline } from "../../server/replica/members/features.ts";
-import { featuresOfRelease } from "../../server/state/features/known-features.ts";
+import { featuresOfRelease, hasBaseline } from "../../server/state/features/known-features.ts";
 import {
   Formation,
   judgePeer,
@@ -100,6 +100,8 @@ export class Peers {
   #partings = 0;
   /** Nodes that report that this node belongs to another cluster. */
   readonly #foreignTo = new Set<NodeId>();
+  /** Why this node has last rejected the version of a member. */
+  readonly #wrongVersions = new Map<NodeId, string>();
   /** Limits repeated warnings, because each attempt to connect causes one. */
   readonly #warnings: RepeatedWarnings;
   readonly #moves: MemberMoves;
@@ -167,9 +169,20 @@ export class Peers {
     return `${fact}, which other machines cannot reach; in /etc/hosts, give ${given} the network address of this machine`;
   }
 
-  /** Why this empty node forms no cluster, with the remedy. Null if it has a cluster, or only waits for missing nodes. */
+  /** Why this node has no cluster or no leader, with the remedy. Null if it only waits for missing nodes. */
   get obstacle(): string | null {
-    return this.#roster ? null : (this.#formation?.obstacle ?? null);
+    return this.versionWarnings[0] ?? (this.#roster ? null : (this.#formation?.obstacle ?? null));
+  }
+
+  /** Names the members whose versions this node rejects, with the remedy. */
+  get versionWarnings(): string[] {
+    return [...this.#wrongVersions].filter(([id]) => this.#isExpected(id)).map(([, text]) => text);
+  }
+
+  #isExpected(id: NodeId): boolean {
+    return (
+      this.#roster?.addresses.has(id) ?? this.#options.config.plan.some((each) => each.id === id)
+    );
   }
 
   /** Call it when the cluster has formed. From then on, the members of the log replace the plan. */
@@ -255,7 +268,13 @@ export class Peers {
         };
       },
       events: {
-        admit: (peer) => this.#admit(peer),
+        admit: (peer) => {
+          const rejection = this.#admit(peer);
+          if (rejection?.reason !== "wrongVersion") this.#wrongVersions.delete(peer.nodeId);
+          else if (this.#isExpected(peer.nodeId))
+            this.#wrongVersions.set(peer.nodeId, rejection.detail);
+          return rejection;
+        },
         joined: (peer) => {
           this.#welcome(peer);
           this.#options.joined?.();
@@ -293,7 +312,9 @@ export class Peers {
     if (!this.#options.directory()) return { reason: "malformed", detail: "still starting" };
     if (this.#options.isStandby()) return { reason: "malformed", detail: "this is a standby" };
     const roster = this.#roster;
-    const outdated = lackOfBaseline(peer);
+    // With the baseline in force there is no way back, and the roster has the advice.
+    const isFinal = hasBaseline(roster?.configurations.current ?? null);
+    const outdated = isFinal ? null : lackOfBaseline(peer, this.#options.config.nodeId);
     if (outdated) {
       if (!roster && peer.clusterId !== null) this.#metCluster(peer);
       return outdated;

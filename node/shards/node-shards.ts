@@ -67,6 +67,8 @@ export interface NodeShardsOptions extends NodeContext, Pick<ShardKeeperOptions,
   };
   /** The warnings about methods and job handlers. */
   readonly programWarnings: () => readonly string[];
+  /** The members whose versions this node rejects. */
+  readonly versionWarnings: () => readonly string[];
   /** Null unless a certificate that the node needs is near its end. */
   readonly certificateWarning: () => string | null;
   /** It must not read the catalog at once. */
@@ -136,6 +138,7 @@ export class NodeShards {
         ...options.following().warnings,
         ...this.#growthWarnings,
         ...options.programWarnings(),
+        ...options.versionWarnings(),
       ],
       archives: () => options.ofDefault.offer.archiveLags,
     });

@@ -43,6 +43,14 @@ test("a byte order mark is recognized, and other encodings are named and not gue
   assert.is(await importedPairs(windows, { encoding: "windows-1252" }), "a=1 b=Müller");
 });
 
+test("a byte order mark outranks the flag, and UTF-32 is named", async () => {
+  const text = "\ufeffkey,value\nb,Müller\n";
+  assert.is(await importedPairs(Buffer.from(text), { encoding: "latin1" }), "b=Müller");
+  const bigEndian = Buffer.from(text, "utf16le").swap16();
+  assert.is(await importedPairs(bigEndian, { encoding: "utf-16" }), "b=Müller");
+  assert.match(await importProblem(Buffer.from("fffe00006b000000", "hex")), "is UTF-32");
+});
+
 test("of a line that is not UTF-8, no part is imported, and an earlier mistake comes first", async () => {
   const long = `z,${"x".repeat(startBytes)}`;
   for (const [rows, expected] of [
@@ -61,7 +69,10 @@ test("of a line that is not UTF-8, no part is imported, and an earlier mistake c
 test("the wrong line is named in every encoding, however the file is cut", async () => {
   const start = `\ufeffkey,value\r\nz,${"ä".repeat(startBytes)}\r\na,😀\r\nb,`;
   for (const [bytes, expected] of [
-    [Buffer.from(`${start}\ud800x\r\nc,1\r\n`, "utf16le"), /^4 is not UTF-16LE;.*--encoding/],
+    [
+      Buffer.from(`${start}\ud800x\r\nc,1\r\n`, "utf16le"),
+      /^4 is not UTF-16LE; the input is damaged/,
+    ],
     [Buffer.from(`${start}12`, "utf16le").subarray(0, -1), /^4 is not UTF-16LE/],
     [Buffer.concat([Buffer.from(start), Buffer.from("\xf0\n\nc,1", "latin1")]), /^4 is not UTF-8/],
     [Buffer.from(`${start}😀`).subarray(0, -1), /^4 is not UTF-8/],

@@ -49,7 +49,7 @@ test("the flag and the variable take a release, and an error lists the releases"
   for (const text of ["1.0.0", "1.4", "v1.4.0", "99.0.0"])
     assert.throws(() => holdOf(text), /KV_FEATURES_OF \S+ is not one of 1\.4\.0, 2\.0\.0/);
   for (const text of ["1.1.0", "1.3.0"])
-    assert.throws(() => holdOf(text), /restart all nodes on 1\.4\.0 without the hold first/);
+    assert.throws(() => holdOf(text), /restart each node on 1\.4\.0 without the hold first/);
 });
 
 scopedTest(

@@ -44,12 +44,20 @@ function withCluster(
   });
 }
 
-/** Starts the node without a hold. */
-async function restart(node: ClusterNode, form: ClusterNode["form"]): Promise<void> {
+async function restart(
+  node: ClusterNode,
+  form: ClusterNode["form"],
+  flags: readonly string[] = [],
+): Promise<void> {
   if (node.isRunning) await node.stop();
   node.form = form;
-  node.flags = [];
+  node.flags = flags;
   node.start();
+}
+
+async function assertWrites(cluster: Cluster): Promise<void> {
+  using kv = clientOf(cluster);
+  await kv.put("between", "restarts");
 }
 
 /** The old key is there, and a job with a group, which needs a feature of 1.4.0, is stored. */
@@ -80,11 +88,15 @@ async function assertRefused(cluster: Cluster, step: RegExp): Promise<void> {
   }
   await cluster.node(2).mustPut("meanwhile", "");
   assert.not(await cluster.node(1).isReady());
+  for (const path of ["/readyz", "/v1/health"])
+    assert.match(await (await fetch(urlOfNode(cluster.node(1)) + path)).text(), step, path);
 }
 
 const held = { release: lastRelease, flags: hold } as const;
-const heldStep = /--features-of 1\.3\.0: restart it on 1\.4\.0 without the hold first/;
-const earlierStep = /before 1\.4\.0: upgrade it to 1\.4\.0 first, or stop all nodes/;
+const heldStep =
+  /--features-of 1\.3\.0, .* back on node 1, and restart each node on 1\.4\.0 without the hold first/;
+const earlierStep =
+  /before 1\.4\.0, .* back on node 1, and upgrade each node to 1\.4\.0 first; or stop all nodes/;
 
 for (const [name, nodes, step] of [
   ["a held node of 1.4.0", held, heldStep],
@@ -92,7 +104,15 @@ for (const [name, nodes, step] of [
 ] as const) {
   withCluster(`${name} is refused until it runs plain 1.4.0`, nodes, async (cluster, scope) => {
     await assertRefused(cluster, step);
-    for (const id of [2, 3]) await restart(cluster.node(id), lastRelease);
+    await restart(cluster.node(1), nodes.release, "flags" in nodes ? nodes.flags : []);
+    for (const node of cluster.nodes) {
+      await cluster.whole();
+      await node.stop();
+      await assertWrites(cluster);
+      await restart(node, lastRelease);
+    }
+    await assertWhole(scope, cluster);
+    await restart(cluster.node(1), "executable");
     await assertWhole(scope, cluster);
   });
 
@@ -163,7 +183,7 @@ withCluster("a hold to 1.3.0 is rejected, and changes no file", held, async (clu
   const before = files();
   node.form = "executable";
   assert.is((await node.start().endsWithin(formationMs)).code, 2);
-  assert.match(node.process.stderr, /restart all nodes on 1\.4\.0 without the hold first/);
+  assert.match(node.process.stderr, /restart each node on 1\.4\.0 without the hold first/);
   assert.equal(files(), before);
 });
 

@@ -77,17 +77,21 @@ export function refuseNewerFeatures(
   throw missing.every(isKnownFeature) ? new ExcludedFeatures(at, missing) : new NewerEntry(at);
 }
 
-/** Null if the peer knows the baseline. */
-export function lackOfBaseline({
-  nodeId,
-  features,
-  featuresOf: hold,
-}: PeerIdentity): PeerRejection | null {
+/**
+ * For a node whose cluster lacks the baseline. Null if the peer knows it. The older nodes may be the whole majority, so the advice
+ * begins with node `self`.
+ */
+export function lackOfBaseline(
+  { nodeId, features, featuresOf: hold }: PeerIdentity,
+  self: NodeId,
+): PeerRejection | null {
   if (missingOfBaseline(features).length === 0) return null;
-  const step = hold
-    ? `runs with --features-of ${hold}: restart it on 1.4.0 without the hold first`
-    : "runs a version of kv before 1.4.0: upgrade it to 1.4.0 first";
-  const detail = `node ${nodeId} ${step}, or stop all nodes and start all of them on 2.0.0 or later`;
+  const [fact, step] = hold
+    ? [`with --features-of ${hold}`, "restart each node on 1.4.0 without the hold first"]
+    : ["a version of kv before 1.4.0", "upgrade each node to 1.4.0 first"];
+  const detail =
+    `node ${nodeId} runs ${fact}, which the version of node ${self} does not accept: put the earlier version back on node ${self}, ` +
+    `and ${step}; or stop all nodes, and start all of them on the new version`;
   return { reason: "wrongVersion", detail };
 }
 

@@ -309,7 +309,7 @@ function prefixProblem(incoming: Incoming, own: number): PeerRejection | null {
   }
   const detail =
     version < plainVersion
-      ? "the peer runs a version of kv before 1.4.0: upgrade it to 1.4.0 first, or stop all nodes and start all on this version"
+      ? "the peer runs a version of kv before 1.4.0: go back to it on this node, and upgrade each node to 1.4.0 first; or stop all nodes, and start all of them on this version"
       : `the peer uses version ${version} of the peer protocol, and this node ${own}: upgrade this node`;
   return { reason: "wrongVersion", detail };
 }

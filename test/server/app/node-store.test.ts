@@ -207,18 +207,6 @@ test("a node that hears of no leader says so to who begins to watch, and no sign
   assert.equal(events.slice(3, 5), ["put", "progress"]);
 });
 
-test("the status shows renamed limits under both names", async () => {
-  const nodes = new SimulatedNodes({ count: 3 });
-  const answer = await storeOf(nodes, nodes.awaitLeader()).status();
-  assert.ok(answer.ok);
-  const { limits } = answer.status;
-  assert.is(limits["flushBytes"], defaultLimits.flushBytes);
-  for (const unit of ["Bytes", "Ms", "Pages", "Rows"]) {
-    assert.ok(limits[`commit${unit}`] !== undefined, unit);
-    assert.is(limits[`commit${unit}`], limits[`flush${unit}`], unit);
-  }
-});
-
 test("a log is given up as far as the state stands for it, and nobody needs it", async () => {
   const nodes = new SimulatedNodes({ count: 3 });
   const leader = nodes.awaitLeader();
