@@ -53,7 +53,7 @@ export class SimulatedStandby {
     const standby = new Standby({
       clock: time,
       source: this.source,
-      features: this.host.features,
+      features: this.host.knownFeatures,
       pace: () => this.pace,
       addresses: () => this.source.addresses,
       running: () => this.host.replica && { replica: this.host.replica, log: this.host.log },
