@@ -58,14 +58,14 @@ function drawnCommand(random: Random): Command {
   };
 }
 
-/** The results of this test with the source of 1.3.0, by the index before the first command. A shard has large indexes. */
+/** The results of this test with the commit b7abc4ed, by the index before the first command. A shard has large indexes. */
 const releasedSums = new Map([
   [1, "c7af58a0 063042c6 adaf3cef"],
   [2 ** 45 - 500, "abdd5727 813d5a7a dfba9d0d"],
 ]);
 
 for (const [start, expected] of releasedSums) {
-  test(`hashes, log and history after index ${start} equal those of 1.3.0`, () => {
+  test(`hashes, log and history after index ${start} equal the recorded ones`, () => {
     withScene((scene) => {
       const random = new Random(2);
       scene.store.skipTo(index(start - 1));
@@ -93,7 +93,7 @@ for (const [start, expected] of releasedSums) {
 
 test("a follower allocates few objects for a put", () => {
   const count = Number(countedBy(new URL("apply-cost-program.ts", import.meta.url)));
-  // Version 1.3.0 allocates 67.
+  // The commit b7abc4ed allocates 67.
   assert.ok(count > 5 && count <= 38, `${count} objects for each put`);
 });
 

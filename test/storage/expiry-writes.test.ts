@@ -8,10 +8,10 @@ import { expireAll, fillExpiring, massKeys } from "./mass-expiry.ts";
 import { withScene } from "./store-scene.ts";
 
 const scale = 50;
-/** Bytes for each key when this test runs with 1.1.0. */
+/** Bytes for each key when this test runs at the commit 6755b4cf. */
 const releasedBytes = 7_007;
 
-test("keys that expire write at most half as much as in 1.1.0, in checkpoints within the limit", () => {
+test("keys that expire write at most half of the recorded bytes, in checkpoints within the limit", () => {
   withScene((scene) => {
     fillExpiring(scene, scale);
     const sizes = expireAll(scene, scale, Applier);

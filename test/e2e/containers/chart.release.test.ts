@@ -102,7 +102,7 @@ async function archiver(site: Site, scope: Scope): Promise<void> {
   await once(relay, "listening");
   const url = `http://${inUrl(site.network.ownAddress)}:${(relay.address() as AddressInfo).port}`;
   Object.assign(site.shell.variables, s3, { AWS_REGION: "us-east-1" });
-  // The secret of version 1.3.0 has endpoints without HTTPS.
+  // A secret from before the chart has endpoints without HTTPS.
   await site.shell.run(
     `printf '%s\\n' 'AWS_ENDPOINT_URL=${url}' KV_ENDPOINTS=kv-0.kv:8001 > archive.env`,
   );

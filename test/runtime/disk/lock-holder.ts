@@ -1,6 +1,6 @@
 /**
  * Locks the directory it is given, says so, and stays until it is killed. A superuser who is told to be
- * `nobody` is, from before it looks at the directory. With `sqlite`, it takes only the lock of versions before 1.3.0.
+ * `nobody` is, from before it looks at the directory. With `sqlite`, it takes only the lock of SQLite.
  */
 
 import { DirectoryLock } from "../../../storage/directory/directory-lock.ts";
