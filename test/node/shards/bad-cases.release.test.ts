@@ -168,7 +168,10 @@ scenario("a restore needs an admin, and the tokens of a keyspace work after it",
   const file = joinPath(scope.temporaryDirectory(), "all");
   useAccessToken(admin);
   await backup({ file, endpoints: [endpointOf(serverOf(1))], keyspaces: [], replaces: false });
-  assert.is(await type("keyspace delete mail --confirm mail"), "mail: deleted");
+  assert.match(
+    await type("keyspace delete mail --confirm mail"),
+    /^mail: deleted\nwarning: these tokens keep their rights [^\n]*: \w+ "t"$/,
+  );
   useAccessToken(own);
   assert.match(await restoreAt(serverOf(1), "mail", { file }), /^forbidden/);
   useAccessToken(admin);
