@@ -84,6 +84,7 @@ const withoutScan = [
   "seriesLevels",
   "trace",
   "shardMap",
+  "denoExists",
   "ready",
 ];
 
