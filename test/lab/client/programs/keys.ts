@@ -150,8 +150,11 @@ class KeyCaller {
       case "incr own key":
         this.#incrementCalls++;
         return kv.incr(key, 1, options);
-      case "get":
-        return { found: await kv.get(key, options) };
+      case "get": {
+        if (this.#calls % 2 === 0) return { found: await kv.get(key, options) };
+        const { results } = await kv.txn().do({ op: "get", key }).commit(options);
+        return { found: results[0].entry };
+      }
       case "getMany": {
         const keys = [key];
         const entries = kv.getMany(keys, options);
