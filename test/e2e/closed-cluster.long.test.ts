@@ -63,7 +63,7 @@ scenario(
     for (const node of cluster.nodes) {
       const { status, text } = await node.get("k");
       assert.is(status, 401);
-      assert.match(text, /make the first one.*--secret-file FILE/);
+      assert.match(text, /has no valid token; make one.*--secret-file FILE/);
     }
     const endpoints = cluster.nodes.map(({ httpPort }) => `127.0.0.1:${httpPort}`).join(",");
     const shell = new Shell(scope, { KV_ENDPOINTS: endpoints });
