@@ -17,7 +17,7 @@ export function rulesIn(configuration: Pick<Configuration, "features"> | null): 
 }
 
 function rulesOf(features: readonly string[]): Rules {
-  const hasLateChildResults = isActive({ features }, "late-child-results");
-  const rules = { ...newestRules, jobs: { ...newestRules.jobs, hasLateChildResults } };
+  const hasJobRecords = isActive({ features }, "job-records");
+  const rules = { ...newestRules, jobs: { ...newestRules.jobs, hasJobRecords } };
   return withEarlierRules(rules, (feature) => isActive({ features }, feature));
 }

@@ -19,8 +19,8 @@ export interface JobReplica extends Pick<Store, "get" | "list"> {
   readonly waitingTakes: { add(queue: string, waitMs: number): WaitingTake | null };
   /** If the time is not `isRecent`, this node may be behind. */
   readonly logTime: { readonly ms: number; readonly isRecent: boolean };
-  /** Whether the feature `late-child-results` is in force. */
-  readonly hasLateChildResults: boolean;
+  /** Whether the feature `job-records` is in force. */
+  readonly hasJobRecords: boolean;
   /** The time of day on which most members agree. `ownMs` is the wall clock of this node. */
   agreedWallMs(ownMs: number): number;
   /** Whether this node has yet to hear the clocks of the other members. Default: false. */

@@ -22,7 +22,7 @@ import { startMembers } from "./embedded-nodes.ts";
 import { startSingleNode } from "./single-node.ts";
 
 const featuresOf = "1.4.0";
-const newer = "late-child-results";
+const newer = "job-records";
 
 const ask = (node: EmbeddedNode, path: string, init?: RequestInit): Promise<Response> =>
   node.fetch(new Request(`http://localhost${path}`, init));
@@ -105,7 +105,7 @@ scopedTest("a single node is held, and rejects a hold that comes too late", asyn
     (node) => node.stop().then(() => "started"),
     String,
   );
-  assert.match(said, /featuresOf.* already in force: late-child-results/, said);
+  assert.match(said, /featuresOf.* already in force: job-records/, said);
   await using node = await startNode(options);
   assert.is((await node.kv.get("a"))?.text(), "kept");
 });

@@ -119,11 +119,11 @@ export class JobExchange {
       if (!read.ok) return read;
       rows.push(...read.rows);
     }
-    const { hasLateChildResults } = this.#port.node.replica;
+    const { hasJobRecords } = this.#port.node.replica;
     return tokens.flatMap((token, at) => {
       const [state, value] = [rows[2 * at], rows[2 * at + 1]];
       if (!state || !value) return [];
-      const job = takenJobOf(token, jobStateIn(state.value), value, hasLateChildResults);
+      const job = takenJobOf(token, jobStateIn(state.value), value, hasJobRecords);
       return suspects.includes(token) ? { ...job, isSuspect: true } : job;
     });
   }
@@ -166,7 +166,7 @@ const takenJobOf = (
   token: string,
   state: JobState,
   value: Row,
-  hasLateChildResults: boolean,
+  hasJobRecords: boolean,
 ): TakenJob => ({
   token,
   attempt: state.attempt,
@@ -174,7 +174,7 @@ const takenJobOf = (
   id: idOfJob(token, state),
   attemptsLeft: state.retryMs && Math.max(0, state.retryMs.length + 1 - state.attempt),
   wantsResult: state.keepResultMs || state.parent ? true : undefined,
-  acceptsLateResult: (state.parent ? hasLateChildResults : state.keepResultMs) ? true : undefined,
+  acceptsLateResult: (state.parent ? hasJobRecords : state.keepResultMs) ? true : undefined,
   schedule: scheduleIn(state),
   group: state.group,
   ...(state.failure && reasonIn(state, state.failure.hasLeaseEnded)),

@@ -46,8 +46,8 @@ const firstReleases = {
   keyspaces: "1.4.0",
   /** A keyspace may have several shards. */
   shards: "1.4.0",
-  /** A child that finishes with the placeholder of a result reports to its parent when the result has come, or is lost. */
-  "late-child-results": "2.0.0",
+  /** The rules of jobs and steps of 2.0. `../earlier/earlier-jobs.ts` lists what differs without it. */
+  "job-records": "2.0.0",
 } as const satisfies Record<string, HeldRelease>;
 
 type LaterFeature = keyof typeof firstReleases;

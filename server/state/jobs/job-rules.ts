@@ -13,8 +13,8 @@ import { finishJob } from "./single-jobs.ts";
 import { removePages } from "./step-pages.ts";
 
 export interface JobRules {
-  /** The feature `late-child-results` is in force. */
-  readonly hasLateChildResults: boolean;
+  /** The feature `job-records` is in force. */
+  readonly hasJobRecords: boolean;
 
   /** The rows that keep the index of jobs during one entry. Null if there is no index. */
   readonly indexed: (rows: Rows, rules: JobRules) => IndexedJobs | null;
@@ -49,7 +49,7 @@ export interface JobEntry {
 }
 
 export const jobRules: JobRules = {
-  hasLateChildResults: true,
+  hasJobRecords: true,
   indexed: (rows, rules) => new IndexedJobs(rows, rules),
   observersOf,
   isIndexed: () => true,

@@ -80,7 +80,7 @@ export function finishJob(
   if (state.isTaken === true) rows.jobEnded?.(queue, "finished");
   if (state.parent !== undefined && state.isTaken === true) {
     const child = { queue, id, state: row.value, result };
-    if (!rules.hasLateChildResults || !deferReport(rows, child, revision))
+    if (!rules.hasJobRecords || !deferReport(rows, child, revision))
       reportToParent(rows, state.parent, { end: endWithResult(result), revision });
   }
   const keptMs = keptMsOf(state);
