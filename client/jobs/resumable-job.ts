@@ -154,7 +154,7 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
     { kind, name }: { readonly kind: "sleep" | "wait"; readonly name: string },
     deadline: (nowMs: number) => number,
   ): Promise<number> {
-    await steps.begin(name);
+    await steps.begin(name, true);
     const make = () => ({ untilMs: deadline(steps.records.latestMs) });
     return (await steps.record({ kind, name, at: 0 }, make)).untilMs ?? 0;
   }

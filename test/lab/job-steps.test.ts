@@ -49,6 +49,28 @@ story("a stored step returns its result as JSON, and its writes count once", asy
   assert.equal([await textOf(lab, "n"), await pagesIn(lab)], ["2", []]);
 });
 
+story("only a later attempt reads the steps, and a wait finds an early signal", async (lab) => {
+  let reads = 0;
+  const { kv } = relayedClient(lab, ({ path }, send) => {
+    if (path.includes("/steps")) reads++;
+    return send();
+  });
+  const jobs = kv.jobs("q");
+  const seen: unknown[] = [];
+  await jobs.add("steps", { ...kept, retry: [10] });
+  await jobs.add("wait", { ...kept, id: "w", delay: 1_000 });
+  await jobs.signal("w", "go", 7);
+  const worker = startWorker(jobs, async (job) => {
+    await job.step("a", () => {});
+    seen.push(reads);
+    if (job.id === "w") seen.push(await job.waitFor("go", { timeout: "1h" }));
+    else if (job.attempt === 1) throw new Error("after the step");
+  });
+  await jobs.result("w");
+  await worker.stop();
+  assert.equal(seen, [0, 1, 1, { value: 7 }]);
+});
+
 story(
   "each stored step restores the attempts, and a step that always fails uses them up",
   async (lab) => {

@@ -87,6 +87,10 @@ export const takenJob = v.object({
   error: optionalField(v.string(), "In a queue of failed jobs: why the job has failed."),
   errorDetail: optionalField(v.string(), "The causes and the place of `error`."),
   group: v.optional(v.string()),
+  fresh: optionalField(
+    v.boolean(),
+    "If true, this is the first attempt, and the job has stored no step.",
+  ),
 });
 
 export const takenJobJson = ({
@@ -103,6 +107,7 @@ export const takenJobJson = ({
   error,
   errorDetail,
   group,
+  isFresh,
 }: TakenJob) => ({
   token,
   attempt,
@@ -118,4 +123,5 @@ export const takenJobJson = ({
   error,
   errorDetail,
   group,
+  fresh: isFresh,
 });

@@ -171,6 +171,8 @@ const takenJobOf = (
   token,
   attempt: state.attempt,
   lostLeases: state.lostLeases,
+  isFresh:
+    (state.attempt === 1 && !state.lostLeases && state.clearedLeases === undefined) || undefined,
   id: idOfJob(token, state),
   attemptsLeft: state.retryMs && Math.max(0, state.retryMs.length + 1 - state.attempt),
   wantsResult: state.keepResultMs || state.parent ? true : undefined,
