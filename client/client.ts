@@ -329,7 +329,7 @@ export class Client {
       ask: (call) => this.#requests.ask(call),
       startWait: (key) => startOfWait(this.#watchPort, key),
     };
-    this.#jobBatches = new JobBatches(this.#jobPort, keysPort);
+    this.#jobBatches = new JobBatches(this.#jobPort);
     this.#keys = new KeyCalls(keysPort, part === null ? undefined : part.whole.#keys);
     indexPorts.set(this, { ...port, keys: this.#keys, timeoutMs });
     this.series = part?.whole.series ?? new Series(port);

@@ -4,17 +4,12 @@
  * Requests can overtake each other, so only one request of a burst is in flight. Calls that share requests have one strand
  * (`keys/call-queue.ts`). A call with a request of its own waits for the earlier calls, and the later calls wait for it.
  * Bursts do not wait for each other, so the independent calls of a server stay concurrent.
- *
- * If the client cannot share requests at all, the order costs a round trip for each job. A large burst would take
- * minutes. So after `roundTripsMax` calls, the rest of such a burst is concurrent.
  */
 
 import { notSent } from "../requests/last-answer.ts";
 import { onAbort } from "../values/abort-listeners.ts";
 import { isPassing, KvError } from "../values/error.ts";
 import { afterRunningCode } from "../values/event-loop.ts";
-
-const roundTripsMax = 32;
 
 export interface AddTerms {
   readonly strand: string;
@@ -23,16 +18,12 @@ export interface AddTerms {
 
 interface NewCall extends Pick<AddTerms, "signal"> {
   readonly isShared: boolean;
-  /** False if the client shares no requests, as with a `fetch` of the program. */
-  readonly canShare: boolean;
 }
 
 interface LastCall {
-  /** The number of calls in the burst. */
-  readonly count: number;
   readonly strand: string;
-  /** Successive calls with this sign do not wait for each other here. */
-  readonly isGrouped: boolean;
+  /** Successive calls that share requests do not wait for each other here. */
+  readonly isShared: boolean;
   /** Resolves when the call may be sent. Null if it was sent at once. */
   readonly ready: Promise<unknown> | null;
   readonly result: Promise<unknown>;
@@ -52,21 +43,18 @@ export class AddOrder {
 
   add<R>(
     path: string,
-    { isShared, canShare, signal }: NewCall,
+    { isShared, signal }: NewCall,
     send: (terms: AddTerms) => Promise<R>,
   ): Promise<R> {
     if (this.#bursts.size === 0) afterRunningCode(() => this.#bursts.clear());
     const last = this.#bursts.get(path);
     const strand = last?.strand ?? String(this.#burstCount++);
-    const count = (last?.count ?? 0) + 1;
-    const isGrouped = isShared || (!canShare && count > roundTripsMax);
-    const ready =
-      last === undefined ? null : isGrouped && last.isGrouped ? last.ready : endOf(last);
+    const ready = last === undefined ? null : isShared && last.isShared ? last.ready : endOf(last);
     const terms = { strand, signal };
     const result =
       ready === null ? send(terms) : orAborted(ready, signal).then(() => send(terms), rejectUnsent);
     const earlier = signal === undefined ? undefined : last;
-    this.#bursts.set(path, { strand, count, isGrouped, ready, result, earlier });
+    this.#bursts.set(path, { strand, isShared, ready, result, earlier });
     return result;
   }
 }

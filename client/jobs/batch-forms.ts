@@ -1,10 +1,8 @@
 /** The size of a batch of jobs, and the requests and responses that add jobs. */
 
-import { errorOfItem } from "../keys/batch.ts";
 import type { Reply } from "../requests/call.ts";
 import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonHeaders } from "../requests/request-parts.ts";
-import type { KvError } from "../values/error.ts";
 import type { JobWriteCall } from "./job-port.ts";
 
 /** A request adds at most this number of jobs, so that their values fit into a log entry. */
@@ -38,15 +36,10 @@ export function addedJobIn(reply: Reply): AddedJob {
 }
 
 /** Reads the response of `POST QUEUE/add`. */
-export function addedJobsIn(reply: Reply, calls: readonly unknown[]): (AddedJob | KvError)[] {
-  const { tokens, revision, uniqueIds, results } = jsonOf(reply);
+export function addedJobsIn(reply: Reply, calls: readonly unknown[]): AddedJob[] {
+  const { tokens, revision, uniqueIds } = jsonOf(reply);
   const ids = uniqueIds === undefined ? [] : oneEach(uniqueIds, calls);
-  const own = results === undefined ? [] : oneEach(results, calls);
-  return oneEach(tokens, calls).map((token, at) =>
-    typeof own[at] === "object"
-      ? errorOfItem(own[at], reply)
-      : addedJobOf(token, own[at] ?? revision, ids[at]),
-  );
+  return oneEach(tokens, calls).map((token, at) => addedJobOf(token, revision, ids[at]));
 }
 
 /** Checks that a list in an answer has one element for each call. */

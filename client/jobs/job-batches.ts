@@ -2,7 +2,7 @@
  * The requests about jobs that calls can share. Calls on one queue that are in flight together become one request
  * (`keys/call-queue.ts`):
  *
- *   add         `POST QUEUE/add` with `sharedRevisions`. Otherwise each job gets its own revision (`own-adds.ts`)
+ *   add         `POST QUEUE/add`, whose jobs get one log entry and one revision
  *   finish      `POST QUEUE/next`, which also takes the next job for each free place of a worker
  *   give back   `POST QUEUE/back`, for jobs that a stopped worker has not begun
  *
@@ -10,8 +10,7 @@
  * batch because of one of its jobs, each call gets the request for a single job.
  */
 
-import { CallQueue, type QueueLoad, type Sender, type SharedResult } from "../keys/call-queue.ts";
-import type { KeyedWritesPort } from "../keys/keyed-writes.ts";
+import { CallQueue, type QueueLoad, type Sender } from "../keys/call-queue.ts";
 import type { Call, Reply } from "../requests/call.ts";
 import { jsonOf } from "../requests/reply.ts";
 import { jsonPost } from "../requests/request-parts.ts";
@@ -30,7 +29,6 @@ import {
 import type { HeldJob, JobPort, JobWriteCall } from "./job-port.ts";
 import { gaveBack, hasAged } from "./handover.ts";
 import { requestNext } from "./next-request.ts";
-import { OwnAdds } from "./own-adds.ts";
 
 /** A job with more UTF-16 code units of JSON is *large*. It counts as several jobs, so that a batch fits into a log entry. */
 const jobUnitsMax = 16 << 10;
@@ -105,13 +103,10 @@ export class JobBatches {
   /** The result is false if the job is not finished yet. */
   readonly #finishes: NamedCalls<Finishing, boolean>;
   readonly #returns: NamedCalls<HeldJob, boolean>;
-  /** Sends the adds that need revisions of their own. Null if adds may share a revision. */
-  readonly #ownAdds: OwnAdds | null;
   readonly #addOrder = new AddOrder();
 
-  constructor(port: JobBatchPort, keys: KeyedWritesPort & { readonly sharedRevisions: boolean }) {
+  constructor(port: JobBatchPort) {
     this.#port = port;
-    this.#ownAdds = keys.sharedRevisions ? null : new OwnAdds(port, keys);
     this.#adds = new NamedCalls(port.timeoutMs);
     this.#finishes = new NamedCalls(port.timeoutMs);
     this.#returns = new NamedCalls(port.timeoutMs);
@@ -125,11 +120,9 @@ export class JobBatches {
   /** `job` is the JSON of the job, and `path` that of its queue. */
   add(path: string, job: string, signal?: AbortSignal): Promise<AddedJob> {
     const unitsMax = this.#addOrder.hasBurst(path) ? burstJobUnitsMax : jobUnitsMax;
-    const isShared = job.length <= unitsMax && (this.#ownAdds?.canShare(path) ?? this.isOn);
-    return this.#addOrder.add(path, { isShared, canShare: this.isOn, signal }, (terms) =>
-      isShared
-        ? (this.#ownAdds?.add(path, job, terms) ?? this.#addWithOthers(path, job, terms))
-        : this.#addOne(path, job, signal),
+    const isShared = job.length <= unitsMax && this.isOn;
+    return this.#addOrder.add(path, { isShared, signal }, (terms) =>
+      isShared ? this.#addWithOthers(path, job, terms) : this.#addOne(path, job, signal),
     );
   }
 
@@ -146,7 +139,7 @@ export class JobBatches {
     return addedJobIn(await this.#port.add(addCall(path, body), signal));
   }
 
-  async #addAll(path: string, jobs: readonly string[]): Promise<SharedResult<AddedJob>[]> {
+  async #addAll(path: string, jobs: readonly string[]): Promise<AddedJob[]> {
     return addedJobsIn(await this.#port.addBatch(addCall(`${path}/add`, jobsBody(jobs))), jobs);
   }
 

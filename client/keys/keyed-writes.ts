@@ -27,7 +27,7 @@ const pathLengthMax = 2_048;
 export type KeyedWritesPort = Pick<RequestPort, "request" | "layout"> &
   Pick<TogetherPort, "ask" | "sharesRequests" | "timeoutMs">;
 
-export interface KeyedWrite {
+interface KeyedWrite {
   readonly request: RawRequest;
   readonly idempotencyKey: string;
   /** The item of the batch, as JSON. It is ASCII. */
@@ -54,7 +54,7 @@ export class KeyedWrites {
         // An item is followed by a comma, or has the brackets and the end of the line.
         return ({ item, body }) => fits(item.length + 3 + body.length);
       },
-      together: (writes, shard) => this.send(writes, shard),
+      together: (writes, shard) => this.#send(writes, shard),
       alone: sendAlone,
     });
   }
@@ -67,35 +67,27 @@ export class KeyedWrites {
     const { idempotencyKey, signal } = options;
     const isShared =
       typeof idempotencyKey === "string" &&
-      this.canShare(request) &&
+      this.#canShare(request) &&
       [idempotencyKey, ...Object.values(request.headers ?? {})].every((value) =>
         plainHeaderForm.test(value),
       );
     if (!isShared) return this.#port.request(request, options);
-    return this.#queues.current.call(this.writeOf(request, idempotencyKey, options), signal);
-  }
-
-  /** Prepares a write for `send` and `sendAlone`. */
-  writeOf(
-    request: RawRequest,
-    idempotencyKey: string,
-    options: RequestOptions = { idempotencyKey },
-  ): KeyedWrite {
     const headers = { ...request.headers, "Idempotency-Key": idempotencyKey };
     const body = bytesOf(request.body ?? "");
     const item = JSON.stringify([request.method, request.path, body.length, headers]);
     const alone = (): Promise<Reply> => this.#port.request(request, options);
-    return { request, idempotencyKey, item, body, alone, isDoubted: false };
+    const write = { request, idempotencyKey, item, body, alone, isDoubted: false };
+    return this.#queues.current.call(write, signal);
   }
 
   /** Whether the write can share a request at this moment, if its headers are plain. */
-  canShare({ path, body }: Pick<RawRequest, "path" | "body">): boolean {
+  #canShare({ path, body }: Pick<RawRequest, "path" | "body">): boolean {
     const isSmall = path.length <= pathLengthMax && (body?.length ?? 0) <= sharedBytesMax;
     return isSmall && !this.#support.isRefused && this.#port.sharesRequests();
   }
 
-  /** Sends one batch at once. Resolves to null if each write needs a request of its own. */
-  async send(
+  /** Resolves to null if each write needs a request of its own. */
+  async #send(
     writes: readonly KeyedWrite[],
     shardHint: number | undefined,
   ): Promise<SharedResult<Reply>[] | null> {
@@ -134,7 +126,7 @@ export class KeyedWrites {
   }
 }
 
-export const sendAlone = (write: KeyedWrite): Promise<Reply> =>
+const sendAlone = (write: KeyedWrite): Promise<Reply> =>
   write.alone().catch((error: unknown) => {
     throw errorFor(write, error);
   });

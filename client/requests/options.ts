@@ -35,7 +35,7 @@ export interface ConnectOptions {
   readonly idempotencyKeys?: boolean;
   /**
    * Whether calls that are in flight together may get one revision, if they write different keys. That costs the nodes less
-   * time. Default: false, which means that only puts and deletes without options may share a revision.
+   * time. Default: false, which means that only work on jobs, and puts and deletes without options, may share a revision.
    */
   readonly sharedRevisions?: boolean;
   /**

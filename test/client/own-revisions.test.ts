@@ -51,7 +51,6 @@ const writes: Readonly<Record<string, (kv: Client, key: string) => Promise<unkno
   getAndDelete: (kv, key) => kv.getAndDelete(key),
   update: (kv, key) => kv.update(key, () => "2"),
   "a transaction": (kv, key) => kv.txn().do({ op: "put", key, value: "" }).commit(),
-  "jobs.add": (kv, key) => kv.jobs("mail").add(key),
 };
 
 for (const sharedRevisions of [false, true]) {

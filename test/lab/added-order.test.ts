@@ -15,7 +15,6 @@ const dueIn = (jobs: Jobs): Promise<number[]> =>
 
 for (const [how, count, options] of [
   ["that share requests", 300, { sharesRequests: true }],
-  ["that share revisions", 150, { sharesRequests: true, sharedRevisions: true }],
   ["with `sharedRequests` and a `fetch` of the program", 300, { sharedRequests: true }],
   ["with requests of their own", 12, {}],
 ] as const) {
@@ -34,16 +33,13 @@ for (const [how, count, options] of [
   );
 }
 
-story(
-  "a long burst through a `fetch` of the program needs no round trip for each job",
-  async (lab) => {
-    const jobs = relayedClient(lab, (_, send) => lab.sleep("1s").then(send)).kv.jobs("q");
-    const beganMs = lab.now;
-    await Promise.all(numbers(100).map((at) => jobs.add(String(at))));
-    assert.ok(lab.now - beganMs < 40_000);
-    assert.equal((await dueIn(lab.kv.jobs("q"))).slice(0, 32), numbers(32));
-  },
-);
+story("a long burst through a `fetch` of the program keeps its whole order", async (lab) => {
+  let requests = 0;
+  const relay: ClientRelay = (_, send) => lab.sleep(200 - requests++).then(send);
+  const jobs = relayedClient(lab, relay).kv.jobs("q");
+  await Promise.all(numbers(100).map((at) => jobs.add(String(at))));
+  assert.equal(await dueIn(lab.kv.jobs("q")), numbers(100));
+});
 
 story(
   "a rejected add holds up no other one, and a slow add holds up no later caller",
@@ -81,7 +77,6 @@ story(
 story("2,000 jobs with one date keep their order", async (lab) => {
   const jobs = relayedClient(lab, undefined, {
     sharesRequests: true,
-    sharedRevisions: true,
   }).kv.jobs("q");
   const at = Date.now() - 1_000;
   await Promise.all(numbers(2_000).map((nth) => jobs.add(String(nth), { ...mixed(nth), at })));
@@ -90,7 +85,7 @@ story("2,000 jobs with one date keep their order", async (lab) => {
 
 for (const [how, count, options] of [
   ["with requests of their own", 30, {}],
-  ["that share requests", 200, { sharesRequests: true, sharedRevisions: true }],
+  ["that share requests", 200, { sharesRequests: true }],
 ] as const) {
   story(`adds ${how} may wait beyond the timeout, and keep their arguments`, async (lab) => {
     const relay: ClientRelay = (_, send) => lab.sleep("400ms").then(send);
@@ -122,7 +117,7 @@ for (const [how, count, options] of [
 story(
   "of racing adds with one id, exactly one wins, and in a burst the first one",
   async (lab) => {
-    const clients = [{}, { sharesRequests: true }, { sharesRequests: true, sharedRevisions: true }]
+    const clients = [{}, { sharesRequests: true }]
       .map((options) => relayedClient(lab, undefined, options).kv)
       .concat(lab.kv);
     for (const idUntil of ["taken", "ended"] as const) {
@@ -144,29 +139,22 @@ story(
   3,
 );
 
-for (const sharedRevisions of [false, true]) {
-  for (const [count, length, filler, requestsMax] of [
-    [100, 20_000, " ", 8],
-    [13, 130_000, " ", 7],
-    [13, 60_000, "\u3000", 4],
-  ] as const) {
-    story(
-      `${count} adds of ${length} characters share requests in their order, sharedRevisions: ${sharedRevisions}`,
-      async (lab) => {
-        let requests = 0;
-        const relay: ClientRelay = (_, send) =>
-          lab.sleep(Math.max(1, 100 - 10 * requests++)).then(send);
-        const jobs = relayedClient(lab, relay, { sharedRequests: true, sharedRevisions }).kv.jobs(
-          "q",
-        );
-        await Promise.all(
-          numbers(count).map((at) => jobs.add(String(at).padEnd(length, filler), mixed(at))),
-        );
-        assert.ok(requests <= requestsMax, `${requests} requests`);
-        assert.equal(await dueIn(jobs), numbers(count));
-      },
+for (const [count, length, filler, requestsMax] of [
+  [100, 20_000, " ", 8],
+  [13, 130_000, " ", 7],
+  [13, 60_000, "\u3000", 4],
+] as const) {
+  story(`${count} adds of ${length} characters share requests in their order`, async (lab) => {
+    let requests = 0;
+    const relay: ClientRelay = (_, send) =>
+      lab.sleep(Math.max(1, 100 - 10 * requests++)).then(send);
+    const jobs = relayedClient(lab, relay, { sharedRequests: true }).kv.jobs("q");
+    await Promise.all(
+      numbers(count).map((at) => jobs.add(String(at).padEnd(length, filler), mixed(at))),
     );
-  }
+    assert.ok(requests <= requestsMax, `${requests} requests`);
+    assert.equal(await dueIn(jobs), numbers(count));
+  });
 }
 
 story(
@@ -191,11 +179,7 @@ story(
   },
 );
 
-for (const options of [
-  {},
-  { sharesRequests: true },
-  { sharesRequests: true, sharedRevisions: true },
-]) {
+for (const options of [{}, { sharesRequests: true }]) {
   story(
     `an aborted add ends at once, and the others keep their order: ${JSON.stringify(options)}`,
     async (lab) => {

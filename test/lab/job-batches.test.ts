@@ -14,17 +14,13 @@ const firstTries = (values: readonly string[]): string[] => values.map((value) =
 const nameOf = (job: Job): string => `${job.text()} ${job.attempt}`;
 
 /** A client whose calls share requests. `requests` gets the method and the last word of each path. */
-function sharing(
-  lab: Lab,
-  relay: ClientRelay = (_request, send) => send(),
-  sharedRevisions = true,
-) {
+function sharing(lab: Lab, relay: ClientRelay = (_request, send) => send()) {
   const requests: string[] = [];
   const noting: ClientRelay = (request, send) => {
     requests.push(`${request.method} ${/\/(\w+)(?:\?.*)?$/.exec(request.path)?.[1] ?? "TOKEN"}`);
     return relay(request, send);
   };
-  return { ...relayedClient(lab, noting, { sharesRequests: true, sharedRevisions }), requests };
+  return { ...relayedClient(lab, noting, { sharesRequests: true }), requests };
 }
 
 /** Each job has a single try, so that a try that is used up in vain shows. */
@@ -47,47 +43,32 @@ const assertEmpty = async ({ kv }: Lab): Promise<void> =>
   assert.is(await kv.count({ prefix: "mail/" }), 0);
 
 story(
-  "calls of `add` share a request, have revisions of their own, and keep their order",
-  async (lab) => {
-    const { kv, requests } = sharing(lab, undefined, false);
-    const added = await addAll(kv, numbers(5));
-    await added[2]?.cancel();
-    assert.equal(requests, ["POST requests", "DELETE TOKEN"]);
-    assert.is(new Set(added.map(({ revision }) => revision)).size, 5);
-    assert.equal(await worked(kv, 4, 1), firstTries(["0", "1", "3", "4"]));
-  },
-);
-
-story(
-  "behind a proxy that admits only batches with one revision, adds and other writes go alone",
+  "behind a proxy that admits only batches with one revision, writes that need their own go alone",
   async (lab) => {
     const proxy: ClientRelay = ({ path }, send) =>
-      /revisions=|batch\/requests/.test(path) ? refusal(404, "not_found") : send();
-    const { kv, requests } = sharing(lab, proxy, false);
+      path.includes("revisions=") ? refusal(404, "not_found") : send();
+    const { kv, requests } = sharing(lab, proxy);
     for (const cycle of numbers(2)) {
       const tickets = numbers(4).map((at) => kv.put(`${cycle}/${at}`, "", { ifNoneMatch: "*" }));
-      const all = [...(await Promise.all(tickets)), ...(await addAll(kv, numbers(4)))];
-      assert.is(new Set(all.map(({ revision }) => revision)).size, 8);
+      const all = await Promise.all(tickets);
+      assert.is(new Set(all.map(({ revision }) => revision)).size, 4);
     }
     assert.equal(
-      requests.filter((request) => /calls|requests/.test(request)),
-      ["POST calls", "POST requests"],
+      requests.filter((request) => request.includes("calls")),
+      ["POST calls"],
     );
   },
 );
 
-story(
-  "with `sharedRevisions`, calls of `add` share a revision, and keep their order",
-  async (lab) => {
-    const { kv, requests } = sharing(lab);
-    const added = await addAll(kv, numbers(5));
-    await added[2]?.cancel();
-    await kv.jobs("mail").add("alone");
-    assert.equal(requests, ["POST add", "DELETE TOKEN", "POST mail"]);
-    assert.is(new Set(added.map(({ revision }) => revision)).size, 1);
-    assert.equal(await worked(kv, 5, 1), firstTries(["0", "1", "3", "4", "alone"]));
-  },
-);
+story("calls of `add` share a revision, and keep their order", async (lab) => {
+  const { kv, requests } = sharing(lab);
+  const added = await addAll(kv, numbers(5));
+  await added[2]?.cancel();
+  await kv.jobs("mail").add("alone");
+  assert.equal(requests, ["POST add", "DELETE TOKEN", "POST mail"]);
+  assert.is(new Set(added.map(({ revision }) => revision)).size, 1);
+  assert.equal(await worked(kv, 5, 1), firstTries(["0", "1", "3", "4", "alone"]));
+});
 
 story("a job that is rejected does not fail the others of its batch", async (lab) => {
   const jobs = sharing(lab).kv.jobs("mail");

@@ -1,4 +1,4 @@
-/** Concurrent calls of `add` with the default options go as a chain. The nodes are simulated. */
+/** Concurrent calls of `add` share a log entry. The nodes are simulated. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -20,7 +20,7 @@ const addAll = (kv: Client, count: number) =>
 
 /** Checks that the queue has exactly these jobs of `addAll`, in their order. */
 async function assertAdded(lab: Lab, added: Awaited<ReturnType<typeof addAll>>): Promise<void> {
-  assert.ok(added.every(({ revision }, at) => revision > (added[at - 1]?.revision ?? 0)));
+  assert.ok(added.every(({ revision }, at) => revision >= (added[at - 1]?.revision ?? 0)));
   const seen: string[] = [];
   const worker = startWorker(lab.kv.jobs("q"), (job) => void seen.push(`${job.text()} ${job.id}`));
   await until(lab, async () => (await lab.kv.count({ prefix: "q/" })) === 0);
@@ -67,11 +67,10 @@ for (const queues of [["q"], ["q", "r"]]) {
   );
 }
 
-test("a chain counts once and keeps its order, if the leader dies and a response is lost", () =>
+test("shared adds count once and keep their order, if the leader dies and a response is lost", () =>
   simulate({ seeds: 2 }, async (lab) => {
     let count = 0;
     const kv = clientOf(lab, async (_request, send) => {
-      // The first request has no jobs.
       if (++count !== 2) return send();
       await Promise.all([send(), lab.sleep(4 * lab.random()).then(() => lab.leader.kill())]);
       throw new Error("the response is lost");
@@ -79,7 +78,7 @@ test("a chain counts once and keeps its order, if the leader dies and a response
     await assertAdded(lab, await addAll(kv, 70));
   }));
 
-story("each job of a chain has its own result", async (lab) => {
+story("each job of a request has its own result", async (lab) => {
   const jobs = clientOf(lab).jobs("q");
   const options = { idUntil: "taken", keepResult: "1m" } as const;
   const added = await Promise.all(
@@ -117,7 +116,7 @@ story("above the quota, each job is rejected as not applied", async (lab) => {
 });
 
 story(
-  "the jobs of a chain that may have been executed are not sent in another form",
+  "the jobs of a request that may have been executed are not sent in another form",
   async (lab) => {
     let count = 0;
     const kv = clientOf(lab, async (_request, send) => {

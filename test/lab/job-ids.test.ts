@@ -12,7 +12,6 @@ const idsIn = async (listing: ReturnType<Jobs["list"]>): Promise<string[]> =>
 const ways = {
   "requests of their own": {},
   "shared requests": { sharesRequests: true },
-  "shared revisions": { sharesRequests: true, sharedRevisions: true },
 };
 
 for (const [way, options] of Object.entries(ways)) {
