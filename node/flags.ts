@@ -67,7 +67,7 @@ export function setupOf(options: NodeOptions): NodeSetup {
   const temporary = isSingle && options.dataDir === undefined ? new TemporaryDirectory() : null;
   const defaults: NodeFlagValues = {
     ...(isSingle && { nodeid: "1", "log-level": "warn" }),
-    ...(temporary && { "data-dir": temporary.path }),
+    ...(temporary && { "data-dir": temporary.path, "unsafe-disk": true }),
   };
   return {
     config: () => {
@@ -196,5 +196,7 @@ function withOptionNames(sentence: string): string {
     /--([a-z][a-z-]*)/g,
     (text, name: string) => flagOptions.find(({ flag }) => flag === name)?.option ?? text,
   );
-  return named.replaceAll("KV_SECRET", "secret").replaceAll(/ \(KV_(?:OPEN|NO_TLS)=1\)/g, "");
+  return named
+    .replaceAll("KV_SECRET", "secret")
+    .replaceAll(/ \(KV_(?:OPEN|NO_TLS|UNSAFE_DISK)=1\)/g, "");
 }

@@ -25,7 +25,6 @@ import type { Clock, Timer } from "../server/ports.ts";
 import type { NodeId } from "../server/raft/entry.ts";
 import { defaultKeyspace } from "../server/state/catalog/catalog.ts";
 import { noObjects } from "../server/store/objects.ts";
-import { syncDirectory } from "../storage/disk/directory-sync.ts";
 import { httpUrlOf, isLoopback, type NodeConfig } from "./config/node-config.ts";
 import { Client } from "../client/client.ts";
 import { localFetch, localOrigin } from "./http/local-fetch.ts";
@@ -56,16 +55,12 @@ import { processorMs, systemClock, systemRandom } from "./process/system.ts";
 import { gitCommit, version } from "./process/version.ts";
 import { removedAdvice } from "../server/replica/shards/kept-advice.ts";
 import { SharedResources } from "../server/replica/sharing/shared-resources.ts";
-import { driveFlushWarning } from "../storage/disk/file-sync.ts";
+import { requireSafeDisk } from "./directory/safe-disk.ts";
 import type { NodeContext } from "./running/node-context.ts";
 import { requireNoNeighbor, requireOwnCluster } from "./single/sole-member.ts";
 import { oldRuntimeWarning } from "./process/version.ts";
 import { BlockedNodes } from "./watchdog/blocked-nodes.ts";
 import type { Contacts } from "./watchdog/watchdog-thread.ts";
-
-const unsyncedNames =
-  "the file system of the data directory cannot sync directories: a power loss may remove new files, and " +
-  "acknowledged writes with them; use a local disk to prevent this";
 
 /** Time between two checks that the data directory still exists. */
 const directoryCheckMs = 1_000;
@@ -337,6 +332,7 @@ export class NodeServer {
   /** The ports are opened before the directory is created, so that a failed start leaves no files behind. */
   async start(): Promise<void> {
     if (this.#config.isSingle) requireNoNeighbor(this.#config);
+    const diskWarning = requireSafeDisk(this.#config);
     const opened = await NodeDirectory.open({
       path: this.#config.directory,
       nodeId: this.#config.nodeId,
@@ -357,10 +353,7 @@ export class NodeServer {
       const deletion = opened.deletionError();
       if (deletion) this.#options.failed(deletion);
     });
-    // On Windows, no disk can sync directories, so the advice would not help.
-    if (!syncDirectory(this.#config.directory) && process.platform !== "win32")
-      this.log.warn(unsyncedNames);
-    for (const warning of [driveFlushWarning(), oldRuntimeWarning()])
+    for (const warning of [diskWarning, oldRuntimeWarning()])
       if (warning !== null) this.log.warn(warning);
     const {
       formerOwner,

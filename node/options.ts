@@ -69,6 +69,8 @@ export interface EmbeddedNodeOptions {
   readonly cluster?: string;
   /** The node stores its files in `node-ID` of this directory. Default: `kv-data`. */
   readonly dataDir?: string;
+  /** Start although `dataDir` cannot be synced, so that a power loss can lose acknowledged writes. */
+  readonly unsafeDisk?: boolean;
   /** Listen for HTTP at this address instead of the one in `cluster`. If false, the node opens no HTTP port. */
   readonly http?: string | false;
   /** Also listen for plain HTTP at this address of this machine, if there is a certificate. */

@@ -13,6 +13,7 @@ import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { nodeConfig } from "../../node/config/node-config.ts";
 import type { NodeFlagValues } from "../../node/config/node-flags.ts";
 import { NodeSettings } from "../../node/config/node-settings.ts";
+import { requireSafeDisk } from "../../node/directory/safe-disk.ts";
 import { type LogFormat, type LogLevel, createLog, type Log } from "../../node/process/log.ts";
 import { unknownVariables } from "../../node/config/environment.ts";
 import { exitCodes, StartError } from "../../node/process/exit.ts";
@@ -55,10 +56,11 @@ export async function runCluster(given: NodeFlagValues & LayoutFlagValues): Prom
   const directory = settings.value("data-dir").text;
   const { nodes, flags: layout } = clusterLayout(part(true), settings);
   const flagsOf = (node: LocalNode): NodeFlagValues => ({ ...part(false), ...node.flags });
-  // Wrong flags and a missing SQLite are reported once here, and not by every node.
+  // Wrong flags, an unsafe disk and a missing SQLite are reported once here, and not by every node.
   const configs = nodes.map((node) =>
     nodeConfig({ ...flagsOf(node), nodeid: String(node.id) }, process.env),
   );
+  for (const config of configs) requireSafeDisk(config);
   await loadSqlite();
   if (layout !== null) for (const config of configs) await requireFreePorts(config);
   const { logLevel, logFormat, prompt } = must(configs[0], "a cluster has members");

@@ -91,6 +91,10 @@ export const nodeFlags = {
     defaultName: "three nodes on 127.0.0.1",
     parse: parseCluster,
   },
+  "unsafe-disk": {
+    help: "Start on a disk where a power loss can lose acknowledged writes (or KV_UNSAFE_DISK=1)",
+    field: "allowsUnsafeDisk",
+  },
   zone: {
     value: "NAME",
     help: "Zone of this node, such as its rack; the replicas of a keyspace are spread over zones",

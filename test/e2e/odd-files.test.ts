@@ -1,6 +1,6 @@
 /** A node whose files are on an unusual file system, or are changed by another program. */
 
-import { mkdirSync, rmSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -13,7 +13,7 @@ import { scenario } from "./scope.ts";
 import { until } from "./wait.ts";
 
 scenario(
-  "directories that cannot be synced: the node starts, and says once what that means",
+  "directories that cannot be synced: the node creates nothing, and starts only with --unsafe-disk",
   async (scope) => {
     const why = whyNoInjection();
     if (why !== null) return skipped(why);
@@ -24,10 +24,26 @@ scenario(
     mkdirSync(dirname(node.directory), { recursive: true });
     const injection = ["-e", "trace=fsync", "-e", "inject=fsync:error=EINVAL", "-o", "/dev/null"];
     node.wrapper = ["strace", "-f", ...injection, ...directories.flatMap((path) => ["-P", path])];
-    node.start();
+    const assertRefused = async (): Promise<void> => {
+      const files = () => readdirSync(dirname(node.directory), { recursive: true });
+      const before = files();
+      node.start();
+      assert.is((await node.process.endsWithin(formationMs)).code, 2);
+      assert.match(node.process.stderr, /^kv: .*cannot sync directories.*--unsafe-disk.*\n$/);
+      assert.equal(files(), before);
+    };
+    await assertRefused();
+    node.start({ flags: ["--unsafe-disk"] });
     await node.mustPut("k", "v");
     const said = node.process.errorLines.filter((line) => line.includes("cannot sync directories"));
     assert.is(said.length, 1, node.process.stderr);
+    await node.kill();
+    await assertRefused();
+    node.wrapper = [];
+    node.start();
+    await cluster.whole();
+    assert.is((await node.get("k")).text, "v");
+    assert.not.match(node.process.stderr, "cannot sync");
   },
 );
 

@@ -1,6 +1,7 @@
 /** Whole programs with the syncs of Bun on macOS, and substitutes for Apple's libraries. This proves nothing about a real drive. */
 
 import { execFileSync, spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -130,6 +131,30 @@ scopedTest("the library of the system tells whether SIGHUP is ignored", async (s
   assert.is(signalsWith("--ignore-signal=HUP", libraries), "SIGINT,SIGTERM");
   assert.is(signalsWith("--default-signal=HUP", libraries), "SIGINT,SIGTERM,SIGHUP");
   assert.is(signalsWith("--ignore-signal=HUP", ""), "SIGINT,SIGTERM,SIGHUP");
+});
+
+scopedTest("a node that cannot flush the drive starts only with --unsafe-disk", async (scope) => {
+  if (process.platform !== "linux") return skipped("the substitute library needs Linux");
+  if (!hasCompiler) return lacksProgram("cc");
+  const cluster = await Cluster.prepare(scope, { size: 1 });
+  const node = cluster.node(1);
+  node.program = program;
+  const unsupported = systemLibrary(scope, "errno = ENOTSUP; return -1;");
+  for (const libraries of ["", unsupported]) {
+    node.environment = { LD_LIBRARY_PATH: libraries };
+    node.start();
+    assert.is((await node.process.endsWithin(patienceMs)).code, 2);
+    assert.match(node.process.stderr, /cannot flush the cache of the drive.*--unsafe-disk/);
+    assert.not.ok(existsSync(node.directory));
+  }
+  node.start({ flags: ["--unsafe-disk"] });
+  await node.mustPut("k", "v");
+  assert.match(node.process.stderr, "cannot flush the cache of the drive");
+  await node.stop();
+  node.environment = { LD_LIBRARY_PATH: systemLibrary(scope, "return 0;") };
+  node.start();
+  await node.mustPut("k", "w");
+  assert.not.match(node.process.stderr, "cannot flush");
 });
 
 scopedTest("a command warns once if its syncs cannot flush the drive", async (scope) => {
