@@ -181,14 +181,18 @@ const changed = namedObject("Changed", {
 export function changeInPlace(all: readonly InPlace[]): HttpOperation {
   const names = all.map(({ op }) => op);
   const choice = `one of ${names.join(", ")}`;
+  // A generated client has one type for a response. It would parse the deleted value as JSON, and lose it.
+  const offered = names.filter((op) => op !== "getdel");
   const change: HttpOperation = {
     id: "change",
     summary: "Changes a value in place",
     // The body is not declared, because some generated clients could then send no request without one.
-    description: "`append` also takes bytes as the body, in place of `value`.",
+    description:
+      "`append` also takes bytes as the body, in place of `value`. `op=getdel` deletes the key, and responds with the " +
+      "bytes of its value. It is not in the list of `op`: with a generated client, use a transaction with `get` and `delete`.",
     route: "POST /v1/kv/{key}",
     ...ofOneKey,
-    query: { op: documented(v.picklist(names), "The operation."), ...allParameters(all) },
+    query: { op: documented(v.picklist(offered), "The operation."), ...allParameters(all) },
     headers: { "X-TTL": documented(touchTtlField, "Equivalent to `ttl`.") },
     inPlaceOfHeaders: "for a condition or a lease use PUT, DELETE or /v1/txn",
     checksBody: true,

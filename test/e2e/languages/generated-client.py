@@ -27,6 +27,12 @@ problem = get.sync("missing", client=kv)
 report("missing", problem.status, problem.code)
 report("incr", change.sync("count", client=kv, op=models.ChangeOp.INCR, by=5).value)
 
+# Each operation that `change` offers returns a parsed response.
+for op in models.ChangeOp:
+    put.sync("any", client=kv, body=File(b"1"))
+    needed = {"max": {"value": "2"}, "min": {"value": "0"}, "append": {"value": "2"}, "touch": {"ttl": "1h"}}
+    assert change.sync("any", client=kv, op=op, **needed.get(op.value, {})).key == "any", op
+
 transaction = models.Transaction(
     if_=[models.Condition(key="order", exists=False)],
     then=[
