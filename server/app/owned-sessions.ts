@@ -2,10 +2,15 @@
  * Leases, locks and elections as the programs with one token see them. A lease belongs to the name of the token that
  * made it: other tokens of that name, and admins, may renew it, attach keys and revoke it. For all others it does not
  * exist, because its number could be guessed, and revoking it deletes keys.
+ *
+ * Tokens of one name may have different rights. So a token cannot end a lease with a key that only other tokens of its name
+ * may write. A key that no token of the name may write is no obstacle, because an admin has attached it to end with the lease.
  */
 
-import type { Failure } from "../store/failure.ts";
-import type { SessionPort } from "../store/sessions.ts";
+import { stoppingFailure } from "../replica/requests/failures.ts";
+import { isHidden, queueOfPlace } from "../state/rows/hidden-rows.ts";
+import { notApplied, type Failure } from "../store/failure.ts";
+import type { QueueName, SessionPort } from "../store/sessions.ts";
 import type { TokenOwner } from "./owned-store.ts";
 import { leaseGone, type StoreSessions } from "../domains/leases/sessions.ts";
 
@@ -14,13 +19,40 @@ export interface OwnedSessions extends SessionPort {
   refused(lease: number): Promise<Failure | null>;
 }
 
-/** New leases in `sessions` belong to the name of `owner`. */
-export function ownedSessions(sessions: StoreSessions, owner: TokenOwner): OwnedSessions {
+export interface LeaseAccess {
+  /** Its new leases belong to the name of the token. */
+  readonly sessions: StoreSessions;
+  /** The keys of all rows of a lease in the state of this replica. Null if the replica is not open. */
+  readonly keysOf: (lease: number) => readonly string[] | null;
+}
+
+export function ownedSessions({ sessions, keysOf }: LeaseAccess, owner: TokenOwner): OwnedSessions {
   async function refused(lease: number): Promise<Failure | null> {
     if (owner.isAdmin) return null;
     const answer = await sessions.owns(lease);
     if (!answer.ok) return answer;
     return owner.endFailure() ?? (answer.isOwn ? null : leaseGone(lease));
+  }
+
+  /** Why the token must not end a lease of its name. Null if it may. */
+  async function refusedEnd(lease: number): Promise<Failure | null> {
+    const isOfNamesake = owner.isAdmin ? null : owner.namesakeKeyTest();
+    if (isOfNamesake === null) return null;
+    // After this read, the replica has every key that was attached before the request.
+    const found = await sessions.lease(lease);
+    if (!found.ok) return notApplied(found);
+    const keys = keysOf(lease);
+    if (keys === null) return notApplied(stoppingFailure);
+    return owner.endFailure() ?? (keys.flatMap(namesIn).some(isOfNamesake) ? ofNamesake : null);
+  }
+
+  /** Like `refusedEnd`, but only if the lease was granted with a place in this queue, and so ends with that place. */
+  async function refusedPlace(queue: QueueName, lease: number): Promise<Failure | null> {
+    const failure = await refusedEnd(lease);
+    if (failure !== ofNamesake) return failure?.code === "not_found" ? null : failure;
+    const place = await sessions.place(queue, lease);
+    if (!place.ok) return notApplied(place);
+    return place.endsLease ? failure : owner.endFailure();
   }
 
   return {
@@ -30,10 +62,17 @@ export function ownedSessions(sessions: StoreSessions, owner: TokenOwner): Owned
       (await refused(lease)) ?? sessions.keepLeaseAlive(lease, owner.scopedWrite(options)),
     lease: async (lease) => (await refused(lease)) ?? sessions.lease(lease),
     revokeLease: async (lease, options) =>
-      (await refused(lease)) ?? sessions.revokeLease(lease, owner.scopedWrite(options)),
+      (await refused(lease)) ??
+      (await refusedEnd(lease)) ??
+      sessions.revokeLease(lease, owner.scopedWrite(options)),
 
     async enter(queue, asked, options = {}) {
-      const failure = asked.lease === null ? owner.endFailure() : await refused(asked.lease);
+      const { lease } = asked;
+      // A wait that times out removes the place.
+      const failure =
+        lease === null
+          ? owner.endFailure()
+          : ((await refused(lease)) ?? (await refusedPlace(queue, lease)));
       if (failure !== null) return failure;
       const { ended } = owner;
       const signal = options.signal ? AbortSignal.any([options.signal, ended]) : ended;
@@ -48,6 +87,9 @@ export function ownedSessions(sessions: StoreSessions, owner: TokenOwner): Owned
         if (place.endsLease) return heldByOther;
         const ended = owner.endFailure();
         if (ended !== null) return ended;
+      } else {
+        const failure = await refusedPlace(queue, fencingToken);
+        if (failure !== null) return failure;
       }
       return sessions.leave(queue, fencingToken, owner.scopedWrite(options));
     },
@@ -71,5 +113,20 @@ const heldByOther: Failure = {
     "use a token with the name of that program, or one with `admin`",
   outcome: "not_applied",
 };
+
+const ofNamesake: Failure = {
+  ok: false,
+  code: "forbidden",
+  detail:
+    "the end of this lease would delete keys or release locks that this token may not write; " +
+    "use the token of the same name that has those rights, or one with `admin`",
+  outcome: "not_applied",
+};
+
+/** The names that rights see in the key of a row: the key itself, or the name of its lock or election. */
+function namesIn(key: string): string[] {
+  if (!isHidden(key)) return [key];
+  return /^(?:lock|election)\/(.*)/s.exec(queueOfPlace(key) ?? "")?.slice(1) ?? [];
+}
 
 const one = <T>(event: T): T => event;

@@ -25,6 +25,12 @@ async function scene(scope: Scope) {
   };
   return {
     post,
+    /** `line` is a method and a path below `/v1` of the keyspace at `base`. */
+    ask: (base: string, line: string, body: string, token = admin) => {
+      const [method = "", path] = line.split(" ");
+      const headers = { "Content-Type": "application/json", Authorization: `Bearer ${token}` };
+      return node.ask(method, `${base}/v1${path}`, { headers, ...(body !== "" && { body }) });
+    },
     secret: join(cluster.dataDirectory, "node-1/owner-secret"),
     make: (rights: object) => post("/v1/tokens", JSON.stringify({ name: "t", rights })),
     /** Runs a command with the token in a file that `--out` has written. */
@@ -47,6 +53,42 @@ scenario("in the JSON of rights, only true allows all keys", async (scope) => {
   assert.is((await make({ write: true, keyspaces: { shop: { read: true } } })).status, 201);
   assert.match((await run("token list")).out, "write all keys, read all keys in shop");
 });
+
+scenario(
+  "a token ends no key or lock that only another token of its name may write",
+  async (scope) => {
+    const { make, ask } = await scene(scope);
+    for (const base of ["", "/keyspaces/shop"]) {
+      const tokenFor = async (...write: string[]) =>
+        String((await make(base ? { keyspaces: { shop: { write } } } : { write })).json()["token"]);
+      const [wide, narrow] = [await tokenFor("a/", "b/"), await tokenFor("a/")];
+      const status = async (line: string, token?: string) =>
+        (await ask(base, line, "", token)).status;
+      const granted = async (path: string, body: object = { ttl: "1h" }) => {
+        const { id, lease } = (await ask(base, `POST ${path}`, JSON.stringify(body), wide)).json();
+        return Number(id ?? lease);
+      };
+
+      const [withKey, withLock] = [await granted("/leases"), await granted("/leases")];
+      const ofLock = await granted("/locks/a/l");
+      await granted("/locks/b/l", { lease: withLock });
+      assert.is(await status(`PUT /kv/b/1?lease=${withKey}`, wide), 201);
+      assert.is(await status(`PUT /kv/b/2?lease=${ofLock}`, wide), 201);
+      const ends = [`/leases/${withKey}`, `/leases/${withLock}`, `/locks/a/l?token=${ofLock}`];
+      for (const end of ends) assert.is(await status(`DELETE ${end}`, narrow), 403, end);
+      assert.equal([await status("GET /kv/b/1"), await status("GET /kv/b/2")], [200, 200]);
+      assert.is(await status(`POST /leases/${withKey}/keepalive`, narrow), 200);
+      for (const end of ends) assert.is(await status(`DELETE ${end}`, wide), 200, end);
+
+      // A replacement ends a lease with keys that it may write, and with those that an admin has attached.
+      const shared = await granted("/locks/a/l");
+      assert.is(await status(`PUT /kv/a/1?lease=${shared}`, wide), 201);
+      assert.is(await status(`PUT /kv/c/1?lease=${shared}`), 201);
+      assert.is(await status(`DELETE /locks/a/l?token=${shared}`, narrow), 200);
+      assert.equal([await status("GET /kv/a/1"), await status("GET /kv/c/1")], [404, 404]);
+    }
+  },
+);
 
 scenario("a token without a right of the needed kind gets no long body parsed", async (scope) => {
   const { make, post } = await scene(scope);

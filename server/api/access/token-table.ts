@@ -91,11 +91,19 @@ export class KnownToken {
   #lastRights: { readonly keyspace: string; readonly rights: Rights } | null = null;
   #user: Requester | undefined;
   readonly #end = new AbortController();
+  readonly #table: Pick<TokenTable, "all"> | undefined;
 
-  constructor(id: string, place: number, stored: StoredToken) {
+  constructor(id: string, place: number, stored: StoredToken, table?: Pick<TokenTable, "all">) {
     this.id = id;
     this.place = place;
     this.stored = stored;
+    this.#table = table;
+  }
+
+  /** The other valid tokens with the name of this token. */
+  get namesakes(): KnownToken[] {
+    const all = [...(this.#table?.all ?? [])];
+    return all.filter((each) => each !== this && each.stored.name === this.stored.name);
   }
 
   /** Aborts when the token is revoked or expires. */
@@ -312,7 +320,7 @@ export class TokenTable {
     const stored = storedTokenIn(value);
     if (known?.place === place) this.#byId.set(id, known);
     else if (stored === null) this.#unreadable.set(id, place);
-    else this.#byId.set(id, new KnownToken(id, place, stored));
+    else this.#byId.set(id, new KnownToken(id, place, stored, this));
   }
 }
 
