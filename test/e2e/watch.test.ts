@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { connect as kvConnect, KvError } from "../../client/client.ts";
 import { Cluster, electionMs, type ClusterNode } from "./cluster.ts";
 import { commandLineOf } from "./executable.ts";
+import { createKeyspaceAt } from "./keyspaces.ts";
 import { KvProcess } from "./process.ts";
 import { scenario } from "./scope.ts";
 import { until } from "./wait.ts";
@@ -106,5 +107,58 @@ scenario(
     assert.ok(KvError.is(await watching, "aborted"));
   },
 );
+
+/** The response to an `EventSource`: its status, and the id of its first event. */
+async function firstEvent(node: ClusterNode, path: string, lastId?: string) {
+  const headers = { accept: "text/event-stream", ...(lastId && { "last-event-id": lastId }) };
+  const response = await fetch(`http://127.0.0.1:${node.httpPort}${path}`, { headers });
+  let text = "";
+  for await (const chunk of response.body?.pipeThrough(new TextDecoderStream()) ?? []) {
+    text += chunk;
+    if (/^id: .*\n/m.test(text)) break;
+  }
+  return { status: response.status, id: /^id: (.*)/m.exec(text)?.[1] ?? "" };
+}
+
+scenario("an EventSource resumes after a restart, and not in a new cluster", async (scope) => {
+  const cluster = await Cluster.start(scope, { size: 1 });
+  const node = cluster.node(1);
+  const paths = ["/v1/watch?", "/keyspaces/one/v1/watch?", "/keyspaces/two/v1/watch?"];
+  const createKeyspaces = async (): Promise<void> => {
+    await createKeyspaceAt(node, { name: "one", replicas: 1 });
+    await createKeyspaceAt(node, { name: "two", replicas: 1, shards: 2 });
+  };
+  const eventAt = (path: string, lastId?: string) =>
+    until("the node serves the watch", electionMs, async () => {
+      const event = await firstEvent(node, path, lastId);
+      return event.status !== 503 && (event.status !== 200 || event.id !== "") && event;
+    });
+  await createKeyspaces();
+  const ids = await Promise.all(paths.map(async (path) => (await eventAt(path)).id));
+  const assertResumes = async (status: number): Promise<void> => {
+    for (const [at, path] of paths.entries()) {
+      assert.is((await eventAt(path, ids[at])).status, status, path);
+      assert.is((await eventAt(`${path}since=${ids[at]}`)).status, status, path);
+    }
+  };
+  await node.stop();
+  node.start();
+  await cluster.leader();
+  await assertResumes(200);
+
+  await node.stop();
+  node.wipe();
+  node.start();
+  await cluster.leader();
+  await createKeyspaces();
+  // The new cluster passes the revision of the id.
+  while ((await node.mustPut("k", "v")) <= Number.parseInt(ids[0] ?? ""));
+  await assertResumes(421);
+});
+
+scenario("while a node may go back to 1.4.0, the id of an event is a revision", async (scope) => {
+  const cluster = await Cluster.start(scope, { size: 1, flags: ["--features-of", "1.4.0"] });
+  assert.match((await firstEvent(cluster.node(1), "/v1/watch")).id, /^\d+$/);
+});
 
 test.run();

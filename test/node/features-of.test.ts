@@ -105,7 +105,7 @@ scopedTest("a single node is held, and rejects a hold that comes too late", asyn
     (node) => node.stop().then(() => "started"),
     String,
   );
-  assert.match(said, /featuresOf.* already in force: job-records/, said);
+  assert.match(said, /featuresOf.* already in force: .*job-records/, said);
   await using node = await startNode(options);
   assert.is((await node.kv.get("a"))?.text(), "kept");
 });

@@ -22,6 +22,7 @@ import type { GateAdmission, GateAnswer } from "../access/gate.ts";
 import { timedKeysHeader } from "../access/key-scope.ts";
 import { noToken } from "../access/refusals.ts";
 import { corsHeaders, foreignRequest, preflight } from "../access/web-guard.ts";
+import { foreignEventId } from "../event-id.ts";
 import { unstreamed } from "../event-stream.ts";
 import { isWrite, type HttpAnswer, type RequestHead } from "../http/answer.ts";
 import { methodNotAllowed, problemAnswer } from "../http/problem.ts";
@@ -262,6 +263,10 @@ export class HttpDispatcher {
     const node = this.#options;
     const other = otherCluster(head, node) ?? missingKind(resource, call, admission);
     if (other !== null) return refusal(call, other);
+    if (head.method === "GET" && target.startsWith("/v1/watch")) {
+      const foreign = foreignEventId(head, target, node.clusterId?.() ?? null);
+      if (foreign !== null) return unstreamed(head, foreign);
+    }
     if (call.keyspace !== undefined)
       return this.#inKeyspace(resource, call, call.keyspace, admission);
     const dropped = droppedPart(resource, call, sender);

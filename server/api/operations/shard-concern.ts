@@ -33,6 +33,8 @@ export interface AllShards {
   readonly clock: Clock;
   readonly limits: Limits;
   readonly responses: ResponseBudget;
+  /** See `NodeFacts`. */
+  readonly clusterOfEvents?: (() => string | null) | undefined;
   /** Answers `call` as below `/keyspaces/NAME/shards/N`, with the rights of its token. Never rejects. */
   ask(shard: number, call: Arrived): Promise<OperationAnswer>;
 }

@@ -363,8 +363,9 @@ export class KeyspaceRequests {
           });
     };
     const { clock, limits, node } = this.#options;
-    const { responses } = node;
-    return { keyspace: name, layout: layoutOf(found), clock, limits, responses, ask };
+    const { responses, clusterOfEvents } = node;
+    const layout = layoutOf(found);
+    return { keyspace: name, layout, clock, limits, responses, clusterOfEvents, ask };
   }
 
   /** The objects as the client may use them. Null if this node has no methods for the keyspace. */

@@ -9,6 +9,7 @@
  * The second node checks the token again, and does not relay the request further. This holds for `default` and for shards.
  */
 
+import { lastEventId, positionIn } from "../../api/event-id.ts";
 import { isPlainKeyPath } from "../../store/format/key-path.ts";
 import type { Answering, Arrived, OperationAnswer } from "../../api/operations/operation.ts";
 import type { Resource } from "../../api/operations/routes.ts";
@@ -55,8 +56,8 @@ export async function answerFromLongest(request: PastRequest): Promise<Operation
   const answer = await here();
   const failure = answer instanceof Response ? undefined : answer.failure;
   if (failure?.code === "compacted") {
-    const given = call.head.headers.get("last-event-id") || query.get("since");
-    const needed = Number(given ?? query.get("revision"));
+    const given = call.head.headers.get(lastEventId) || query.get("since");
+    const needed = Number(given === null ? query.get("revision") : positionIn(given));
     const lack = { floor: failure.oldestRevision ?? floor, needed };
     return (await fromLonger(request, lack)) ?? answer;
   }

@@ -11,6 +11,7 @@
  */
 
 import { shardOfRevision } from "../../../client/wire/shard-key.ts";
+import { idSuffix, positionIn } from "../../api/event-id.ts";
 import { isByLine, streamed } from "../../api/event-stream.ts";
 import { accepts } from "../../api/headers.ts";
 import type { Arrived } from "../../api/operations/operation.ts";
@@ -50,7 +51,7 @@ export async function mergedWatch(
   call: Arrived,
 ): Promise<Response | Failure> {
   const count = shards.layout.shards;
-  const revisions = since === undefined ? [] : revisionsIn(since, count);
+  const revisions = since === undefined ? [] : revisionsIn(positionIn(since), count);
   if (revisions === null) {
     const right = `one revision of each of the ${count} shards, in their order and with commas, as in \`revisions\` of a list or a progress event`;
     return invalidValue(field, since, right);
@@ -182,6 +183,7 @@ class MergedWatch {
   #progressText(): string {
     const list = this.#revisions.join(",");
     if (isByLine(this.#call.head)) return `{"type":"progress","revisions":[${list}]}\n`;
-    return `id: ${list}\nevent: progress\ndata: {"revisions":[${list}]}\n\n`;
+    const suffix = idSuffix(this.#call.head, this.#shards.clusterOfEvents?.());
+    return `id: ${list}${suffix}\nevent: progress\ndata: {"revisions":[${list}]}\n\n`;
   }
 }

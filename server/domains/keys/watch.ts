@@ -1,6 +1,7 @@
 /** `GET /v1/watch`: streams changes. */
 
 import * as v from "valibot";
+import { idSuffix, lastEventId, positionIn } from "../../api/event-id.ts";
 import { isByLine, streamed, unstreamed } from "../../api/event-stream.ts";
 import { operation } from "../../api/operations/command.ts";
 import { booleanField, valueProperties } from "../../api/operations/common-fields.ts";
@@ -32,16 +33,19 @@ const change = namedObject("Change", {
 });
 
 /** It is text, because generated clients for Go cannot send a parameter that has two types. */
-const sinceSchema = { type: "string", pattern: "^[0-9]+(,[0-9]+)*$", examples: ["12"] };
-
-const lastEventId = "last-event-id";
+const sinceSchema = {
+  type: "string",
+  pattern: "^[0-9]+(,[0-9]+)*(@[0-9a-f]{8})?$",
+  examples: ["12"],
+};
 
 export const watchKeys = operation({
   id: "watch",
   summary: "Streams changes, each once and in order",
   description:
     "Streams server-sent events or, with `Accept: application/x-ndjson`, JSON, one change in a line. The id of " +
-    "an event is its revision, so an EventSource resumes by itself. If nothing changes, a `progress` event " +
+    "an event is its revision, so an EventSource resumes by itself. With `Accept: text/event-stream`, `@` and a mark " +
+    "of the cluster follow the revision, and another cluster rejects that id with 421. If nothing changes, a `progress` event " +
     "follows every five seconds. If the node knows no leader, a request with `Accept: text/event-stream` gets " +
     "a stream that ends at once, because an EventSource does not connect again after a 503.",
   route: "GET /v1/watch",
@@ -82,7 +86,7 @@ export const watchKeys = operation({
     const from = id === "" ? { since, field: "since" } : { since: id, field: lastEventId };
     return mergedWatch(shards, from, call);
   },
-  async run({ store }, { key, prev: before = false, ...values }, { head }) {
+  async run({ store }, { key, prev: before = false, ...values }, { head, node }) {
     const selected = selectionIn(values);
     if (!selected.ok) return selected;
     const [other] = Object.keys(selected.selection);
@@ -99,12 +103,11 @@ export const watchKeys = operation({
       const isOfHeader = answer.field === "since" && id !== "";
       return unstreamed(head, isOfHeader ? { ...answer, field: lastEventId } : answer);
     }
-    const encode = isByLine(head) ? eventLines : serverSentEvents;
-    return streamed(
-      head,
-      changeTexts(answer.batches, (events) => encode(events, before)),
-      given,
-    );
+    const encode = isByLine(head)
+      ? (events: readonly WatchEvent[]) => eventLines(events, before)
+      : (events: readonly WatchEvent[]) =>
+          serverSentEvents(events, before, idSuffix(head, node.clusterOfEvents?.()));
+    return streamed(head, changeTexts(answer.batches, encode), given);
   },
 });
 
@@ -124,8 +127,8 @@ function sinceOf(
   since: string | undefined,
   id: string,
 ): Result<{ readonly value: number | undefined }> {
-  if (id === "") return valueOfText(v.optional(revisionField), "since", since);
-  const value = revisionOfText(id);
+  if (id === "") return valueOfText(v.optional(revisionField), "since", since && positionIn(since));
+  const value = revisionOfText(positionIn(id));
   if (value !== null) return { ok: true, value };
   return invalidValue(lastEventId, id, "the `id` of an event, which is a revision");
 }

@@ -46,6 +46,8 @@ const firstReleases = {
   keyspaces: "1.4.0",
   /** A keyspace may have several shards. */
   shards: "1.4.0",
+  /** The id of a server-sent event may name its cluster, and any member may get it back. It changes no entry. */
+  "event-ids": "2.0.0",
   /** The rules of jobs and steps of 2.0. `../earlier/earlier-jobs.ts` lists what differs without it. */
   "job-records": "2.0.0",
 } as const satisfies Record<string, HeldRelease>;

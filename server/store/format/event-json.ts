@@ -45,14 +45,18 @@ export function eventLines(events: readonly WatchEvent[], withBefore: boolean): 
  * Events for a browser's `EventSource`, which names the last id when it connects again. Only the last change of
  * a revision has an id. So if the connection breaks within a revision, the browser gets all of it again.
  */
-export function serverSentEvents(events: readonly WatchEvent[], withBefore: boolean): string {
+export function serverSentEvents(
+  events: readonly WatchEvent[],
+  withBefore: boolean,
+  idSuffix = "",
+): string {
   let text = "";
   for (const event of events) {
     const data = JSON.stringify(
       event.type === "progress" ? { revision: event.revision } : eventJson(event, withBefore),
     );
     const isWhole = event.type === "progress" || event.isLast;
-    text += `${isWhole ? `id: ${event.revision}\n` : ""}event: ${event.type}\ndata: ${data}\n\n`;
+    text += `${isWhole ? `id: ${event.revision}${idSuffix}\n` : ""}event: ${event.type}\ndata: ${data}\n\n`;
   }
   return text;
 }
