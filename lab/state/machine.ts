@@ -557,10 +557,6 @@ export class SimMachine implements StateMachine {
     return result;
   }
 
-  get deadlineCount(): number {
-    return this.#lasting.deadlines.count;
-  }
-
   get addedDeadlines(): number {
     return this.#lasting.deadlines.addedCount;
   }

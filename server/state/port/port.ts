@@ -172,8 +172,6 @@ export interface StateMachine extends Prefetcher {
   readonly nextDeadlineMs: number | null;
   /** The earliest date, as it is stored (`commands/dates.ts`). Null if no row has one. */
   readonly nextDateMs: number | null;
-  /** The number of rows that expire. The first use reads their whole index, and later uses read nothing. */
-  readonly deadlineCount: number;
   /** Counts the rows that have got their first deadline. It paces the sweep, is no part of the state, and may begin again. */
   readonly addedDeadlines?: number;
   /** The database has no second copies of its indexes yet, because its migration at the start has failed. */

@@ -169,7 +169,8 @@ test("expiry, sweeps, checkpoints and the trimming of the log keep up with stead
   }
   const { info, machine: state } = cluster.leading;
   const removed = state.readRows((rows) => [...partsIn(rows)].flat().length);
-  assert.ok(state.deadlineCount <= 2 * keysPerTick, `${state.deadlineCount} overdue keys`);
+  const overdue = state.readRows((rows) => rows.deadlines.count);
+  assert.ok(overdue <= 2 * keysPerTick, `${overdue} overdue keys`);
   assert.ok(removed <= 2 * keysPerTick, `${removed} removed keys`);
   assert.ok(
     info.firstLogIndex > info.lastLogIndex / 3,
