@@ -9,6 +9,7 @@
  */
 
 import { defaultLimits, type Limits } from "../../server/limits.ts";
+import { versionAdvice } from "../../server/replica/members/version-advice.ts";
 import { heldReleases, type HeldRelease } from "../../server/state/features/known-features.ts";
 import { UsageError } from "../process/exit.ts";
 import { builtInCluster, parseCluster } from "./cluster-plan.ts";
@@ -31,7 +32,7 @@ function parseHold(setting: Setting): HeldRelease {
   const { text, from } = setting;
   if (!/^1\.[1-3]\.0$/.test(text)) return oneOf(heldReleases)(setting);
   throw new UsageError(
-    `${from} ${text} is too old for this version: put the earlier version back, and restart each node on 1.4.0 without the hold first; or stop all nodes and start all of them without it`,
+    `${from} ${text} is too old for this version: ${versionAdvice({ isHeld: true })}`,
   );
 }
 

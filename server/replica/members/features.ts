@@ -49,6 +49,7 @@ import {
 } from "../../state/features/known-features.ts";
 import { NewerEntry } from "../../state/features/newer-entry.ts";
 import type { PeerRejection } from "./rejection-reasons.ts";
+import { versionAdvice } from "./version-advice.ts";
 
 /** Features in force that a node with these does not know. */
 export const missingFeatures = (
@@ -77,21 +78,15 @@ export function refuseNewerFeatures(
   throw missing.every(isKnownFeature) ? new ExcludedFeatures(at, missing) : new NewerEntry(at);
 }
 
-/**
- * For a node whose cluster lacks the baseline. Null if the peer knows it. The older nodes may be the whole majority, so the advice
- * begins with node `self`.
- */
+/** For node `self`, whose cluster lacks the baseline. Null if the peer knows it. */
 export function lackOfBaseline(
   { nodeId, features, featuresOf: hold }: PeerIdentity,
   self: NodeId,
 ): PeerRejection | null {
   if (missingOfBaseline(features).length === 0) return null;
-  const [fact, step] = hold
-    ? [`with --features-of ${hold}`, "restart each node on 1.4.0 without the hold first"]
-    : ["a version of kv before 1.4.0", "upgrade each node to 1.4.0 first"];
-  const detail =
-    `node ${nodeId} runs ${fact}, which the version of node ${self} does not accept: put the earlier version back on node ${self}, ` +
-    `and ${step}; or stop all nodes, and start all of them on the new version`;
+  const fact = hold ? `with --features-of ${hold}` : "a version of kv before 1.4.0";
+  const advice = versionAdvice({ isHeld: Boolean(hold), self });
+  const detail = `node ${nodeId} runs ${fact}, which the version of node ${self} does not accept: ${advice}`;
   return { reason: "wrongVersion", detail };
 }
 

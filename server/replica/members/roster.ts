@@ -21,6 +21,7 @@ import {
 } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import { setNewest } from "../../base/newest-entries.ts";
+import { versionAdvice } from "./version-advice.ts";
 
 /** Guests that are remembered. If there are more, the oldest is forgotten. */
 const guestsMax = membersMax;
@@ -112,11 +113,12 @@ export class Roster {
     const missing = missingFeatures(this.#configurations.current, features);
     if (missing.length === 0) return null;
     const { self, clusterId } = this.#options;
+    const advice = versionAdvice({ isHeld: Boolean(featuresOf), self, isClusterAhead: true });
     const detail = featuresOf
       ? `node ${id} runs with --features-of ${featuresOf}, but cluster ${clusterId} already uses ` +
-        `${missing.join(", ")}: start the node without that setting`
+        `${missing.join(", ")}: ${advice}`
       : `node ${id} runs a version of kv that does not know ${missing.join(", ")}, which cluster ` +
-        `${clusterId} uses: start it with the version that node ${self} runs`;
+        `${clusterId} uses: ${advice}`;
     return { reason: "wrongVersion", detail };
   }
 

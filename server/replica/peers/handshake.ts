@@ -30,6 +30,7 @@ import {
 import { readBlockNotice, type BlockNotice } from "../../protocol/block-notice.ts";
 import { isNodeId, type NodeId } from "../../raft/entry.ts";
 import { peerRejectionReasons, type PeerRejection } from "../members/rejection-reasons.ts";
+import { versionAdvice } from "../members/version-advice.ts";
 import { assert } from "../../base/assert.ts";
 import {
   acceptorLabel,
@@ -309,7 +310,7 @@ function prefixProblem(incoming: Incoming, own: number): PeerRejection | null {
   }
   const detail =
     version < plainVersion
-      ? "the peer runs a version of kv before 1.4.0: go back to it on this node, and upgrade each node to 1.4.0 first; or stop all nodes, and start all of them on this version"
+      ? `the peer runs a version of kv before 1.4.0: ${versionAdvice({ isHeld: false })}`
       : `the peer uses version ${version} of the peer protocol, and this node ${own}: upgrade this node`;
   return { reason: "wrongVersion", detail };
 }
