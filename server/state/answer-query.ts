@@ -1,6 +1,9 @@
 /** Answers queries from the rows. Nothing changes, and there is no log entry. */
 
-import type { Query, QueryResult } from "./commands/command.ts";
+import { duePrefixOf, mayBeOfJob } from "./commands/job-rows.ts";
+import type { KeyRange } from "./commands/key-range.ts";
+import { JobView } from "./jobs/job-view.ts";
+import type { CountResult, Query, QueryResult } from "./commands/command.ts";
 import { resultBytesMax } from "./commands/transaction.ts";
 import type { Index } from "../raft/entry.ts";
 import { count, list } from "./keys/listing.ts";
@@ -12,6 +15,19 @@ import { seriesNamesIn } from "./series/series-names.ts";
 import { lookUpSeries } from "./series/series-reading.ts";
 import { IndexView, readsIndex } from "./indexes/index-view.ts";
 
+/** Whether the query may read the key form of a job. */
+export function readsJobs(query: Query): boolean {
+  if (query.type === "list" || query.type === "count") return duePrefixOf(query.range) !== null;
+  return query.type === "get" ? mayBeOfJob(query.key) : query.type === "transaction";
+}
+
+/** Adds the jobs in the part of the range that `counted` covers. */
+function withJobs(counted: CountResult, rows: Rows, { start, end }: KeyRange): CountResult {
+  if (duePrefixOf({ start, end }) === null) return counted;
+  const jobs = new JobView(rows).countJobs({ start, end: counted.rest?.start ?? end });
+  return { ...counted, count: counted.count + jobs };
+}
+
 /** `revision` is that of the rows. */
 export function answerQuery(
   stored: Rows,
@@ -19,7 +35,8 @@ export function answerQuery(
   revision: Index,
   timer?: ReadTimer,
 ): QueryResult {
-  const state = readsIndex(query) ? new IndexView(stored) : stored;
+  const jobs = readsJobs(query) && query.type !== "count" ? new JobView(stored) : stored;
+  const state = readsIndex(query) ? new IndexView(stored) : jobs;
   const shown = rowsShownBy(query, state);
   const reader = timer?.timed(shown) ?? shown;
   // An empty overlay has the other parts of `Rows`, which a transaction needs.
@@ -30,7 +47,7 @@ export function answerQuery(
     case "list":
       return list(rows, query);
     case "count":
-      return count(rows, query);
+      return withJobs(count(rows, query), stored, query.range);
     case "series":
       return lookUpSeries(rows, query);
     case "series-names":

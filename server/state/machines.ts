@@ -90,7 +90,12 @@ const keys: Machine = {
       indexes.length === 0
         ? null
         : new IndexedValues(watched, { rows, revision: entry.index, indexes, work });
-    const result = execute(indexed ?? watched, requests, { command, entry, rules });
+    const result = execute(indexed ?? watched, requests, {
+      command,
+      entry,
+      rules,
+      unwatched: rows,
+    });
     indexed?.finish();
     return result;
   },

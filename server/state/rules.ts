@@ -16,8 +16,5 @@ export function rulesIn(configuration: Pick<Configuration, "features"> | null): 
   return rules;
 }
 
-function rulesOf(features: readonly string[]): Rules {
-  const hasJobRecords = isActive({ features }, "job-records");
-  const rules = { ...newestRules, jobs: { ...newestRules.jobs, hasJobRecords } };
-  return withEarlierRules(rules, (feature) => isActive({ features }, feature));
-}
+const rulesOf = (features: readonly string[]): Rules =>
+  withEarlierRules(newestRules, (feature) => isActive({ features }, feature));

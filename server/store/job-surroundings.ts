@@ -1,6 +1,7 @@
 /** The parts of a node that requests about jobs use, besides the store that checks their rights. */
 
 import type { JobClocks } from "../state/commands/job-rows.ts";
+import type { QueueListeners } from "../state/rows/queue-news.ts";
 import { notApplied, type Failure } from "./failure.ts";
 import type { Store } from "./store.ts";
 
@@ -14,9 +15,11 @@ export interface WaitingTake {
   readonly end: (hasJob: boolean) => void;
 }
 
-/** The replica with the queues. Its reads check no rights, so they serve only to read `state/jobs/job-index.ts`. */
+/** The replica with the queues. Its reads check no rights, so they serve only to read the hidden rows of jobs. */
 export interface JobReplica extends Pick<Store, "get" | "list"> {
   readonly waitingTakes: { add(queue: string, waitMs: number): WaitingTake | null };
+  /** Missing until the replica has a state. */
+  readonly queueListeners?: QueueListeners | undefined;
   /** If the time is not `isRecent`, this node may be behind. */
   readonly logTime: { readonly ms: number; readonly isRecent: boolean };
   /** Whether the feature `job-records` is in force. */

@@ -248,6 +248,7 @@ class Trial {
       case "putJob":
       case "finishJob":
       case "appendStep":
+      case "migrateJobs":
         throw new Error("no case has jobs");
       case "holdDates":
       case "resumeDates":

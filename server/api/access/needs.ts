@@ -284,6 +284,7 @@ const operationNeeds: {
   cancelJob: onJobs,
   finishJob: onJobs,
   appendStep: onJobs,
+  migrateJobs: one("admin"),
   holdDates: one("admin"),
   resumeDates: one("admin"),
   // Requests cannot contain these. `SessionPort` makes them, and has needs of its own.

@@ -19,8 +19,9 @@ import {
   tokenOfDueKey,
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
-import { indexKeyOf, tokenInIndex } from "../../state/jobs/job-index.ts";
+import { recordKeyOf, tokenInRecord } from "../../state/jobs/job-record.ts";
 import type { Failure, Result } from "../../store/failure.ts";
+import { Interruption } from "./interruption.ts";
 import type { Waiting } from "./job-search.ts";
 import { jobStateIn, keptMsOf } from "../../state/jobs/job-state.ts";
 import { pendingMsIn } from "../../../client/wire/pending-result.ts";
@@ -109,9 +110,9 @@ async function hintFor(
   queue: string,
   id: string,
 ): Promise<string | Failure> {
-  const found = await node.replica.get(indexKeyOf(queue, id), local);
+  const found = await node.replica.get(recordKeyOf(queue, id), local);
   if (!found.ok) return found;
-  return found.row === null ? "" : tokenInIndex(found.row);
+  return found.row === null ? "" : tokenInRecord(found.row);
 }
 
 async function scanFor(
@@ -176,17 +177,26 @@ export async function awaitJobEnd(
   const key = job.place === "done" ? job.result?.key : job.value.key;
   const forMs = isQueued ? waitMs : Math.min(waitMs, pendingForMs(job) ?? 0);
   if (key === undefined || forMs === 0) return found;
-  const watch = await access.store.watch({ key, since: found.revision, forMs, signal: gone });
-  // Without the history, the client has to ask again.
-  if (!watch.ok) return watch.code === "compacted" ? found : watch;
-  for await (const batch of watch.batches) {
-    const over = batch.find((event) => event.type === "over");
-    if (over?.failure) return over.failure;
-    if (batch.some(({ type }) => type === "delete" || (type === "put" && !isQueued))) break;
+  const { store, node, queue } = access;
+  const id = key.slice(jobValueKey(queue, "").length, isQueued ? undefined : -".result".length);
+  const left = new Interruption(gone);
+  const stop = node.replica.queueListeners?.onLeaving(queue, id, () => left.interrupt());
+  try {
+    // The job may have left since it was found.
+    const value = isQueued ? await store.get(key, local) : null;
+    if (value?.ok === false) return value;
+    if (value?.row === null) return await findJob(access, id);
+    const watch = await store.watch({ key, since: found.revision, forMs, signal: left.signal });
+    // Without the history, the client has to ask again.
+    if (!watch.ok) return watch.code === "compacted" ? found : watch;
+    for await (const batch of watch.batches) {
+      const over = batch.find((event) => event.type === "over");
+      if (over?.failure) return over.failure;
+      if (batch.some(({ type }) => type === "delete" || (type === "put" && !isQueued))) break;
+    }
+  } finally {
+    stop?.();
+    left.close();
   }
-  const id = key.slice(
-    jobValueKey(access.queue, "").length,
-    isQueued ? undefined : -".result".length,
-  );
   return findJob(access, id);
 }

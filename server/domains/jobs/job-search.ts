@@ -4,7 +4,8 @@
  *   1. A *look* lists the first rows of each lane, and the rows of the pause and the rate limit.
  *   2. If more jobs are due than this node has takes in flight, the caller tries to take a job. If these takes are enough
  *      for the due jobs, the search waits for them, and looks again. So one job causes one write on a node.
- *   3. If no job is due, the search sleeps until the first job is due. A watch wakes it for an earlier job, or if the gate changes.
+ *   3. If no job is due, the search sleeps until the first job is due. The news of the queue wake it for an earlier job.
+ *      A watch wakes it if the gate changes, and for jobs that are keys.
  *      If the queue is at its limit of taken jobs, the search sleeps until a lease ends, or until a job moves.
  *
  * A due schedule counts as a due job, because the taker adds its occurrence (`schedules.ts`).
@@ -30,7 +31,9 @@ import { clocksOf, recentClocks, type JobSurroundings } from "../../store/job-su
 import type { Taking } from "../../store/jobs.ts";
 import type { Store } from "../../store/store.ts";
 import type { WatchBatches } from "../../store/watching.ts";
+import { Interruption } from "./interruption.ts";
 import { fullUntilMs } from "./job-concurrency.ts";
+import { QueueBell } from "./queue-bell.ts";
 import { gateIn, lanesOf, local } from "./queue-lanes.ts";
 import { noteQueue } from "./queue-names.ts";
 
@@ -97,15 +100,29 @@ export class JobSearch {
   /** Calls `use` whenever a job is due, until it returns something other than null. Null if the wait ends before. */
   async run<T>(
     queue: string,
-    { waitMs, gone, onNone }: Waiting,
+    waiting: Waiting,
     use: () => Promise<Result<T> | null>,
   ): Promise<Result<T> | null> {
     noteQueue(this.#node.replica, queue);
+    const bell = new QueueBell();
+    try {
+      return await this.#run(queue, { ...waiting, bell }, use);
+    } finally {
+      bell.close();
+    }
+  }
+
+  async #run<T>(
+    queue: string,
+    { waitMs, gone, onNone, bell }: Waiting & { readonly bell: QueueBell },
+    use: () => Promise<Result<T> | null>,
+  ): Promise<Result<T> | null> {
     let endMs: number | null = null;
     let hasYielded = false;
     /** The first due job of the look before the last call of `use`. */
     let firstKey: string | undefined;
     for (;;) {
+      bell.reset(this.#node.replica, queue);
       const look = await this.#look(queue);
       if (!look.ok) return notApplied(look);
       const clocks = await recentClocks(this.#store, this.#node);
@@ -141,10 +158,13 @@ export class JobSearch {
       const untilMs = look.rows
         .map(({ key }) => takenMsOf(key))
         .reduce((least, ms) => Math.min(least, ms <= nowMs ? nowMs + againMs : ms), latestMs);
+      const isFull = fullMs > nowMs;
+      const rungMs = (): number =>
+        isFull && bell.hasMoved ? 0 : Math.max(openMs, bell.dueMs(clocks));
       const failure = await this.#sleep(
         queue,
         { since: look.revision, untilMs },
-        { takenMsOf, isFull: fullMs > nowMs, gone },
+        { takenMsOf, isFull, gone, bell, rungMs },
       );
       if (failure !== null) return notApplied(failure);
     }
@@ -210,24 +230,35 @@ export class JobSearch {
   async #sleep(
     queue: string,
     first: Sleep,
-    { gone, ...waking }: Waking & { readonly gone: AbortSignal },
+    { gone, bell, rungMs, ...waking }: Waking & Ringing,
   ): Promise<Failure | null> {
     for (let { since, untilMs } = first; ;) {
+      untilMs = Math.min(untilMs, rungMs());
       const forMs = untilMs - this.#node.replica.logTime.ms;
       if (forMs <= 0 || gone.aborted) return null;
-      const watch = await this.#store.watch({
-        prefix: duePrefix(queue),
-        since,
-        forMs,
-        signal: gone,
-      });
-      // Without the history, the jobs have to be read again.
-      if (!watch.ok) return watch.code === "compacted" ? null : watch;
-      const heard = await earlierIn(watch.batches, untilMs, waking);
-      if (heard === null || "ok" in heard) return heard;
-      ({ since, untilMs } = heard);
+      const rung = new Interruption(gone);
+      bell.onNews = () => void (rungMs() < untilMs && rung.interrupt());
+      try {
+        const asked = { prefix: duePrefix(queue), since, forMs, signal: rung.signal };
+        const watch = await this.#store.watch(asked);
+        // Without the history, the jobs have to be read again.
+        if (!watch.ok) return watch.code === "compacted" ? null : watch;
+        const heard = await earlierIn(watch.batches, untilMs, waking);
+        if (heard === null ? !rung.isInterrupted : "ok" in heard) return heard as Failure | null;
+        if (heard !== null) ({ since, untilMs } = heard as Sleep);
+      } finally {
+        bell.onNews = null;
+        rung.close();
+      }
     }
   }
+}
+
+interface Ringing {
+  readonly gone: AbortSignal;
+  readonly bell: QueueBell;
+  /** The log time from which a job in the news may be taken. */
+  readonly rungMs: () => number;
 }
 
 interface Waking {

@@ -6,7 +6,7 @@
 
 import { failedQueue, jobValueKey } from "../../state/commands/job-rows.ts";
 import { operationsMax } from "../../state/commands/transaction.ts";
-import { indexKeyOf } from "../../state/jobs/job-index.ts";
+import { recordKeyOf } from "../../state/jobs/job-record.ts";
 import { reusedIdIn } from "../../state/jobs/reused-ids.ts";
 import type { Failure } from "../../store/failure.ts";
 import { idInKeys, stemOf } from "../../api/operations/new-jobs.ts";
@@ -48,14 +48,14 @@ async function newestBelow(
 }
 
 const failedPrefix = (queue: string, id: string): string =>
-  indexKeyOf(failedQueue(queue), stemOf(id));
+  recordKeyOf(failedQueue(queue), stemOf(id));
 
 export async function findNewestJob(access: QueueAccess, id: string): Promise<FoundJob> {
   const plain = await findJob(access, idInKeys(id));
   if (!plain.ok || plain.job?.place === "queue") return plain;
-  const own = jobValueKey(access.queue, stemOf(id));
+  const own = [recordKeyOf, jobValueKey].map((keyOf) => keyOf(access.queue, stemOf(id)));
   // A retry may move the job back between two reads, so the queue is read twice.
-  return (await newestBelow(access, [own, failedPrefix(access.queue, id), own])) ?? plain;
+  return (await newestBelow(access, [...own, failedPrefix(access.queue, id), ...own])) ?? plain;
 }
 
 /** If no job with the id has failed, the result may have another job. */
@@ -73,7 +73,7 @@ export async function findJobsToCancel(
   const plain = await findJob(access, idInKeys(id));
   if (!plain.ok) return plain;
   const jobs: StoredJob[] = plain.job?.place === "queue" ? [plain.job] : [];
-  const prefix = indexKeyOf(access.queue, stemOf(id));
+  const prefix = recordKeyOf(access.queue, stemOf(id));
   const queued = await idsBelow(access, prefix, cancelledMax - jobs.length);
   if ("ok" in queued) return queued;
   for (const found of await Promise.all(queued.map((each) => findJob(access, each)))) {

@@ -1,7 +1,7 @@
 /** Finds the queues of a replica. No list of them is stored. */
 
 import { setNewest } from "../../base/newest-entries.ts";
-import { jobIndexPrefix } from "../../state/jobs/job-index.ts";
+import { recordPrefix } from "../../state/jobs/job-record.ts";
 import type { Result } from "../../store/failure.ts";
 import type { JobReplica } from "../../store/job-surroundings.ts";
 import { local } from "./queue-lanes.ts";
@@ -30,14 +30,14 @@ export async function indexedQueues(
 ): Promise<
   Result<{ readonly names: string[]; readonly next: string | null; readonly revision: number }>
 > {
-  const selection = { prefix: jobIndexPrefix, delimiter: "\0", after, limit: pageQueuesMax };
+  const selection = { prefix: recordPrefix, delimiter: "\0", after, limit: pageQueuesMax };
   const listed = await replica.list({ ...selection, ...local });
   if (!listed.ok) return listed;
-  const names = listed.prefixes.map((prefix) => prefix.slice(jobIndexPrefix.length, -1));
+  const names = listed.prefixes.map((prefix) => prefix.slice(recordPrefix.length, -1));
   return { ok: true, names, next: listed.more ? listed.last : null, revision: listed.revision };
 }
 
 export async function isIndexed(replica: JobReplica, queue: string): Promise<boolean> {
-  const listed = await replica.list({ prefix: `${jobIndexPrefix}${queue}\0`, limit: 1, ...local });
+  const listed = await replica.list({ prefix: `${recordPrefix}${queue}\0`, limit: 1, ...local });
   return listed.ok && listed.rows.length > 0;
 }

@@ -9,6 +9,7 @@ import {
   jobGroupLanes,
   isInJobGroupLane,
   isWallLane,
+  leaseLane,
   partsOfToken,
   rangesOfLane,
   scheduleLane,
@@ -20,6 +21,7 @@ import { prefixRange, type KeyRange } from "../../state/commands/key-range.ts";
 import { valueBytesMax } from "../../state/commands/row.ts";
 import type { RateLimit } from "../../state/jobs/job-gate.ts";
 import { jobGroupIn, jobGroupKeyOf, laneOfJobGroup } from "../../state/jobs/job-groups.ts";
+import { migrationKey } from "../../state/jobs/job-migration.ts";
 import { jobStateIn } from "../../state/jobs/job-state.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import { clocksOf, type JobSurroundings } from "../../store/job-surroundings.ts";
@@ -120,8 +122,24 @@ export async function statusOf(
   };
 }
 
-/** Taken jobs lie among the delayed jobs, and only their states tell them apart. No wall lane has a taken job. */
-async function countTaken(
+/** No wall lane has a taken job. */
+async function countTaken(access: CountAccess, survey: Survey): Promise<number | Failure> {
+  const { store, node, queue } = access;
+  const migration = await node.replica.get(migrationKey, local);
+  if (!migration.ok) return migration;
+  if (migration.row?.value.length !== 0) return countTakenKeys(access, survey);
+  let count = 0;
+  for (const lane of survey.lanes.filter((each) => !isWallLane(each))) {
+    const { later } = rangesOfLane(queue, leaseLane + lane, survey.clocks);
+    const counted = await store.count({ prefix: duePrefix(queue), ...later, ...local });
+    if (!counted.ok) return counted;
+    count += counted.count;
+  }
+  return count;
+}
+
+/** While jobs may be keys, only their states tell the taken jobs from the delayed ones. */
+async function countTakenKeys(
   { store, queue }: CountAccess,
   { lanes, clocks }: Survey,
 ): Promise<number | Failure> {

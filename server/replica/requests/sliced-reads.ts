@@ -28,6 +28,8 @@ import type { ReadMeter, ResponseBudget, RoomWait } from "../../budget/response-
 import type { KeyFollower } from "../watch/watches.ts";
 import { KeptRows } from "./kept-rows.ts";
 import { needOf, ReadSlice, sliceMs, SliceOver, type SliceRules } from "./read-slice.ts";
+import { readsJobs } from "../../state/answer-query.ts";
+import { recordPrefix } from "../../state/jobs/job-record.ts";
 import { readsIndex } from "../../state/indexes/index-view.ts";
 
 /** A read without effects. It may be called several times. */
@@ -70,10 +72,12 @@ export class SlicedReads {
 
   #begin<T>(read: SlicedRead<T>, { query, newest, wait }: SlicedOptions): T | Promise<T | Failure> {
     const responses = this.#responses;
-    // Kept rows follow the changes of their keys, which are not reported for the entries of an index.
+    // Kept rows follow the changes of their keys, which are not reported for the entries of an index or for jobs.
     if (
       query?.type !== "list" ||
       readsIndex(query) ||
+      readsJobs(query) ||
+      query.range.start.startsWith(recordPrefix) ||
       !newest ||
       responses.keepingCount >= keepingMax
     ) {

@@ -21,6 +21,7 @@ import type { Watched } from "../watch/watch-index.ts";
 import type { WatchAnswer, WatchBatches, WatchOptions } from "../../store/watching.ts";
 import type { WatchEnd, Watcher } from "../watch/watcher.ts";
 import type { JobEnd } from "../../state/rows/job-ends.ts";
+import type { QueueNews } from "../../state/rows/queue-news.ts";
 
 function watchedOf(options: WatchOptions): Watched {
   const { key, prefix = "", start, end } = options;
@@ -98,6 +99,10 @@ class FollowedSink implements ChangeSink {
 
   jobEnded(queue: string, end: JobEnd): void {
     this.#watches.jobEnded(queue, end);
+  }
+
+  queueChanged(news: QueueNews): void {
+    this.#watches.queueChanged(news);
   }
 
   flushing(): void {

@@ -1,5 +1,6 @@
 /**
- * The rows of jobs. They are ordinary rows, whose keys begin with the name of their queue:
+ * The keys of a queue. They begin with its name. The first two are the *key form* of a job: the state machine stores a record
+ * (`jobs/job-table.ts`), and shows it in this form (`jobs/job-view.ts`). The others are ordinary rows.
  *
  * | key | value |
  * |---|---|
@@ -26,7 +27,7 @@
  * | `_g.HASH.` | wait in a group (`jobs/job-groups.ts`) | clock of the log |
  *
  * The first token of a job is `TIME.ORDINAL-ID` if its id alone would sort it before an earlier job of
- * the same millisecond (`jobs/job-ordinals.ts`). The *ordinal* has 14 digits too, because clients find the id after 14 digits.
+ * the same millisecond (`jobs/stored-jobs.ts`). The *ordinal* has 14 digits too, because clients find the id after 14 digits.
  *
  * Taking a job moves the key of its state to the end of the lease, so the job of a dead worker becomes due again without a
  * timer.
@@ -134,6 +135,9 @@ export const scheduleLane = "_s.";
 /** The lanes of all groups begin with it. */
 export const jobGroupLanes = "_g.";
 
+/** In the order of a queue, a taken job has its token a second time after this text. So one range counts the taken jobs of a lane. */
+export const leaseLane = "~";
+
 /** Takes a lane or a token. */
 export const isInJobGroupLane = (token: string): boolean => token.startsWith(jobGroupLanes);
 
@@ -235,6 +239,19 @@ export const duePrefix = (queue: string): string => `${queue}/due/`;
 
 /** False for most keys that are not the state of a job. It is faster than `jobOfKey`. */
 export const mayBeJobState = (key: string): boolean => key.includes("/due/");
+
+/** False for most keys that belong to no queue, and for hidden rows. */
+export const mayBeOfJob = (key: string): boolean =>
+  (key.includes("/job/") || mayBeJobState(key)) && !key.startsWith("\0");
+
+const idForm = /^[\w-]{1,64}$/;
+
+/** The queue and the id in the key of a job's value. Null for all other keys. */
+export function jobOfValueKey(key: string): { readonly queue: string; readonly id: string } | null {
+  const at = key.lastIndexOf("/job/");
+  const id = key.slice(at + "/job/".length);
+  return at > 0 && idForm.test(id) ? { queue: key.slice(0, at), id } : null;
+}
 
 /** The `duePrefix` with which all keys of the range begin. Null if there is none. */
 export function duePrefixOf({ start, end }: KeyRange): string | null {

@@ -72,6 +72,7 @@ const operationCodes = [
   "cancelJob",
   "putJobInOrder",
   "appendStep",
+  "migrateJobs",
 ] as const;
 
 // ------------------------------------------------------------------ writing
@@ -256,6 +257,7 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
       return;
     case "holdDates":
     case "resumeDates":
+    case "migrateJobs":
       return;
     default:
       unreachable(op);
@@ -477,6 +479,7 @@ function readOperation(reader: Reader): TransactionOperation | null {
     }
     case "holdDates":
     case "resumeDates":
+    case "migrateJobs":
       return { op };
     default:
       return unreachable(op);

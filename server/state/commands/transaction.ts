@@ -56,7 +56,7 @@ export type TransactionCondition = ConditionBase &
     | { readonly kind: "holder"; readonly token: number }
   );
 
-/** Finishes jobs of a queue of jobs, and takes those that are due first (`jobs/next-jobs.ts`). */
+/** Finishes jobs of a queue of jobs, and takes those that are due first (`jobs/job-moves.ts`). */
 export interface NextJobsOperation {
   readonly op: "nextJobs";
   readonly queue: string;
@@ -70,7 +70,7 @@ export interface NextJobsOperation {
   readonly wallMs?: number;
 }
 
-/** Stores both rows of a new job, unless its id is taken. */
+/** Stores a new job, unless its id is taken. */
 export interface PutJobOperation {
   readonly op: "putJob";
   readonly queue: string;
@@ -205,11 +205,16 @@ export type TransactionOperation =
     }
   /** Puts or deletes the row `heldDatesKey`, with the result of a put or a delete. */
   | { readonly op: "holdDates" | "resumeDates" }
+  | JobOperation
+  | AppendStepOperation;
+
+export type JobOperation =
   | NextJobsOperation
   | PutJobOperation
   | CancelJobOperation
   | FinishJobOperation
-  | AppendStepOperation;
+  /** A slice of `jobs/job-migration.ts`, with the result of a delete. */
+  | { readonly op: "migrateJobs" };
 
 export interface TransactionCommand {
   readonly op: "transaction";

@@ -1,4 +1,4 @@
-/** Jobs before the features `step-records` and `job-groups` (1.4.0), `job-turns` (1.2.0) and `job-options` (1.1.0). */
+/** Jobs before the features `job-records` (2.0.0), `step-records` and `job-groups` (1.4.0), `job-turns` (1.2.0) and `job-options` (1.1.0). */
 
 import { decodeJson } from "../../base/json.ts";
 import {
@@ -8,26 +8,28 @@ import {
   valueKeyOfJob,
   type JobState,
 } from "../commands/job-rows.ts";
-import type { JobObservers } from "../jobs/job-index.ts";
+import type { JobObservers } from "./jobs/indexed-jobs.ts";
+import { jobRulesOf, keyedRules, type KeyedRules } from "./jobs/keyed-rules.ts";
 import type { JobRules } from "../jobs/job-rules.ts";
 import { fieldsOf, firstFields, takenState, usesSteps } from "../jobs/job-state.ts";
 import type { Feature } from "../features/known-features.ts";
 
 export function earlierJobRules(newest: JobRules, has: (feature: Feature) => boolean): JobRules {
-  let rules = newest;
+  if (has("job-records")) return newest;
+  let rules = keyedRules;
   if (!has("step-records")) rules = beforeSteps(rules);
   if (!has("job-groups")) rules = beforeJobGroups(rules);
   if (!has("job-turns")) rules = beforeJobTurns(rules);
   if (!has("job-options")) rules = beforeOptions(rules);
-  return rules;
+  return jobRulesOf(rules);
 }
 
 const lacking =
-  (later: JobRules, missing: Partial<JobObservers>): JobRules["observersOf"] =>
+  (later: KeyedRules, missing: Partial<JobObservers>): KeyedRules["observersOf"] =>
   (...given) => ({ ...later.observersOf(...given), ...missing });
 
 /** A job has no pages and no parent, and a take drops the fields of steps. */
-const beforeSteps = (later: JobRules): JobRules => ({
+const beforeSteps = (later: KeyedRules): KeyedRules => ({
   ...later,
   observersOf: lacking(later, { steps: null }),
   stateIn: (bytes) => withoutSteps(later.stateIn(bytes)),
@@ -41,7 +43,7 @@ const withoutSteps = (state: JobState): JobState =>
     : state;
 
 /** A key in the lane of a group is no job, and a take drops the group. */
-const beforeJobGroups = (later: JobRules): JobRules => ({
+const beforeJobGroups = (later: KeyedRules): KeyedRules => ({
   ...later,
   observersOf: lacking(later, { jobGroups: null }),
   isIndexed: (parts) => !isInJobGroupLane(parts.lane) && later.isIndexed(parts),
@@ -52,7 +54,7 @@ const withoutJobGroup = (state: JobState): JobState =>
   state.group === undefined ? state : { ...state, group: undefined, groupMax: undefined };
 
 /** A key with an ordinal is no job. No id is reused, no concurrency limited, no schedule dormant, and no lost lease counted. */
-const beforeJobTurns = (later: JobRules): JobRules => ({
+const beforeJobTurns = (later: KeyedRules): KeyedRules => ({
   ...later,
   observersOf: lacking(later, { taken: null, dormant: null }),
   isIndexed: (parts) => parts.ordinal === 0 && later.isIndexed(parts),
@@ -65,7 +67,7 @@ const beforeJobTurns = (later: JobRules): JobRules => ({
 });
 
 /** A queue has one lane, no index and no limits. A take keeps only the first fields, and a finish leaves nothing. */
-const beforeOptions = (later: JobRules): JobRules => ({
+const beforeOptions = (later: KeyedRules): KeyedRules => ({
   ...later,
   indexed: () => null,
   finishBeforeTake(rows, { queue, token }) {

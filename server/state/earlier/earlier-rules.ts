@@ -18,6 +18,7 @@
  * | `exact-lease-counts` | counts a key again that its lease already has | this file |
  * | `series-blocks` | merges values at once, into plain pages | `plain-series.ts` |
  * | `job-options`, `job-turns`, `job-groups`, `step-records` | ignores newer fields and tokens of jobs | `earlier-jobs.ts` |
+ * | `job-records`, which a hold to 1.4.0 lacks too | stores a job as keys | `jobs/` |
  *
  * The other features of the baseline only allow new commands, which earlier logs do not contain.
  *
@@ -34,7 +35,7 @@ import { rememberAsBefore, rememberUnjoined } from "./earlier-requests.ts";
 import { runPlainSeriesCommand } from "./plain-series.ts";
 import { withSentence } from "./sentences.ts";
 
-/** `has` tells whether a feature is in force. With the whole baseline, the result has the members of `newest`. */
+/** `has` tells whether a feature is in force. With all features, the result has the members of `newest`. */
 export function withEarlierRules(newest: Rules, has: (feature: Feature) => boolean): Rules {
   return {
     ...newest,

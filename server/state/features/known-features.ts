@@ -48,7 +48,7 @@ const firstReleases = {
   shards: "1.4.0",
   /** The id of a server-sent event may name its cluster, and any member may get it back. It changes no entry. */
   "event-ids": "2.0.0",
-  /** The rules of jobs and steps of 2.0. `../earlier/earlier-jobs.ts` lists what differs without it. */
+  /** The rules of jobs and steps of 2.0. `../earlier/jobs/` has the rules without it. */
   "job-records": "2.0.0",
 } as const satisfies Record<string, HeldRelease>;
 

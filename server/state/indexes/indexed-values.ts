@@ -14,7 +14,7 @@
  *
  * A removal leaves its entries, because one command can remove 10,000 keys, whose entries are scattered over the disk.
  *
- * The leader proposes the slices (`server/replica/loop/index-slices.ts`). A slice names no keys. It reads the rows when it is
+ * The leader proposes the slices (`server/replica/loop/slices.ts`). A slice names no keys. It reads the rows when it is
  * applied, so it may be lost or repeated (`slices.ts`).
  */
 

@@ -21,7 +21,7 @@ import type { Row } from "../commands/row.ts";
 import type { TransactionOperation } from "../commands/transaction.ts";
 import { jobStateIn } from "./job-state.ts";
 import type { RowReader, Rows } from "../rows/rows.ts";
-import type { QueuedJob } from "./taken-jobs.ts";
+import type { QueuedJob } from "./job-record.ts";
 
 /** The id in the keys of a schedule. */
 export const scheduleIdOf = (name: string): string =>
@@ -72,10 +72,11 @@ export class DormantSchedules {
     if (job.lane === scheduleLane && job.dueMs === neverMs) this.#touched.push(job);
   }
 
-  beforeRemoval({ queue, id, lane }: QueuedJob, key: string): void {
+  /** `state` is the old state. */
+  afterRemoval({ queue, id, lane }: QueuedJob, state: Uint8Array): void {
     // The id of an occurrence is always a hash.
-    const state = id.startsWith("_") && lane !== scheduleLane ? this.#rows.get(key) : null;
-    const name = state === null ? undefined : jobStateIn(state.value).schedule;
+    const name =
+      id.startsWith("_") && lane !== scheduleLane ? jobStateIn(state).schedule : undefined;
     if (name !== undefined) this.#touched.push({ queue, id: scheduleIdOf(name) });
   }
 

@@ -1,12 +1,13 @@
 /**
- * Reads and changes the state of a job. Its row is an ordinary key, so a program may have written anything there.
+ * Reads and changes the state of a job. An import writes it as a key, so it may have any fields.
  *
- * The state machine uses `jobStateIn`, `takenState`, `isUsedUp` and `keptMsOf` (`next-jobs.ts`). So another result of one of
+ * The state machine uses `jobStateIn`, `takenState`, `isUsedUp` and `keptMsOf` (`job-moves.ts`). So another result of one of
  * them needs a new feature.
  */
 
 import { ttlMsMax } from "../commands/command.ts";
 import {
+  jobStateBytes,
   priorityMax,
   type JobFailure,
   type JobParent,
@@ -134,6 +135,19 @@ export const takenState = (state: JobState): JobState => ({
   lostLeases: lostLeasesOf(state),
   suspension: undefined,
 });
+
+type StateForms = { readonly state: JobState; readonly stateBytes: Uint8Array };
+
+const knownTaken = new WeakMap<JobState, StateForms>();
+
+/** `takenState`, as it is stored and read again. Jobs with equal states share the result. */
+export function takenForms(before: JobState): StateForms {
+  let forms = knownTaken.get(before);
+  if (forms !== undefined) return forms;
+  const stateBytes = jobStateBytes(takenState(before));
+  knownTaken.set(before, (forms = { state: jobStateIn(stateBytes), stateBytes }));
+  return forms;
+}
 
 /** A job that kills its process may store a step with a new name in each run. So steps clear only this number of lost leases. */
 export const clearedLeasesMax = 50;

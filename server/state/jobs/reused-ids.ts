@@ -10,12 +10,10 @@
  * used again after its job is gone, and in other clusters. So the node adds UNIQUE, which it makes like the id of a plain job.
  */
 
-import { dueKey, failedQueue, jobValueKey, partsOfToken } from "../commands/job-rows.ts";
+import { failedQueue, jobValueKey } from "../commands/job-rows.ts";
 import { prefixRange, type KeyRange } from "../commands/key-range.ts";
-import type { PutJobOperation } from "../commands/transaction.ts";
-import { indexKeyOf, tokenInIndex } from "./job-index.ts";
-import type { JobRules } from "./job-rules.ts";
 import { hasBegun, jobStateIn } from "./job-state.ts";
+import type { JobReader } from "./stored-jobs.ts";
 import { ScanEffort, type RowReader } from "../rows/rows.ts";
 
 export const idEnds = ["taken", "ended"] as const;
@@ -35,7 +33,7 @@ export const stemOfHash = (hash: string): string => `u${hash.slice(0, stemLength
 export const firstReusedId = (stem: string, unique: string, until: IdUntil): string =>
   `${stem}${numberMax}-${unique}${until.charAt(0)}`;
 
-/** The ranges with the values and results of all jobs that share the stem of `id`. Empty for other ids. */
+/** The ranges with the keys of all jobs that share the stem of `id`. Empty for other ids. */
 export const rangesOfStem = (queue: string, id: string): KeyRange[] =>
   idForm.test(id)
     ? [queue, failedQueue(queue)].map((each) =>
@@ -57,41 +55,38 @@ export function heldIdOf(queue: string, id: string, state: Uint8Array): string {
   return holds ? id.slice(0, stemLength) : id;
 }
 
-/** The token with which a job is added. If another job holds the id, the token has the id in the keys of that job, so `putJob` adds nothing. */
-export function tokenToAdd(
-  rows: RowReader,
-  { queue, token, state }: PutJobOperation,
-  rules: JobRules,
-): string {
-  const id = partsOfToken(token)?.id ?? "";
-  // A program may choose a plain id of this form. The state of that job has no `id`.
-  if (!idForm.test(id) || jobStateIn(state).id === undefined) return token;
-  const [newest] = rangesOfStem(queue, id)
-    .flatMap((range) => firstIdIn(rows, range) ?? [])
-    .sort();
-  if (newest === undefined) return token;
-  if (holdsId(rows, { queue, id: newest, rules })) return token.slice(0, -idLength) + newest;
+/** A program may choose a plain id of this form. The state of that job has no `id`. */
+export const isReused = (id: string, state: Uint8Array): boolean =>
+  idForm.test(id) && jobStateIn(state).id !== undefined;
+
+/** `id` with the number that makes it newer than `newest`. */
+export function idAfter(newest: string, id: string): string {
   const number = Math.max(0, Number(newest.slice(stemLength, numberEnd)) - 1);
-  const digits = String(number).padStart(numberDigits, "0");
-  return token.slice(0, stemLength - idLength) + digits + id.slice(numberEnd);
+  return id.slice(0, stemLength) + String(number).padStart(numberDigits, "0") + id.slice(numberEnd);
 }
 
-function firstIdIn(rows: RowReader, range: KeyRange): string | null {
+/** The id in the keys with which a job is added. If another job holds the program's id, it is the id of that job, so `putJob` adds nothing. */
+export function idToAdd(
+  rows: RowReader,
+  jobs: JobReader,
+  { queue, id, state }: { readonly queue: string; readonly id: string; readonly state: Uint8Array },
+): string {
+  if (!isReused(id, state)) return id;
+  const ofRecords = [queue, failedQueue(queue)].map((each) => {
+    const [first = ""] = jobs.idsWith(each, id.slice(0, stemLength));
+    return reusedIdIn(first);
+  });
+  const ofKeys = rangesOfStem(queue, id).map((range) => firstIdIn(rows, range));
+  const [newest] = [...ofRecords, ...ofKeys].flatMap((each) => each ?? []).sort();
+  if (newest === undefined) return id;
+  const holder = jobs.find(queue, newest);
+  const isHeld = holder !== null && (newest.endsWith("e") || !hasBegun(holder.state));
+  return isHeld ? newest : idAfter(newest, id);
+}
+
+export function firstIdIn(rows: RowReader, range: KeyRange): string | null {
   // With an effort, the table remembers where the deleted rows are.
   const options = { reverse: false, keysOnly: true, effort: new ScanEffort(Infinity) };
   for (const { key } of rows.scan(range, options)) return reusedIdIn(key);
   return null;
-}
-
-function holdsId(
-  rows: RowReader,
-  { queue, id, rules }: { queue: string; id: string; rules: JobRules },
-): boolean {
-  if (rows.revisions(jobValueKey(queue, id)) === null) return false;
-  if (id.endsWith("e")) return true;
-  const indexed = rows.get(indexKeyOf(queue, id));
-  const state = indexed && rows.get(dueKey(queue, tokenInIndex(indexed)));
-  // The index lacks a job that the running transaction has added.
-  if (state === null) return true;
-  return !hasBegun(rules.stateIn(state.value));
 }

@@ -18,7 +18,7 @@ import type {
 } from "../commands/command.ts";
 import { writeDeno } from "../deno/deno-execution.ts";
 import { expire } from "./expire.ts";
-import { concernsJobs } from "../jobs/job-index.ts";
+import { mayBeOfJob } from "../commands/job-rows.ts";
 import { findRequest } from "./joined-results.ts";
 import { decodeResult } from "../commands/result-codec.ts";
 import { executeOnce, onceResultBytesMax } from "./once.ts";
@@ -33,20 +33,23 @@ export interface Execution {
   /** The log entry of the command. */
   readonly entry: Pick<LogEntry, "index" | "timeMs">;
   readonly rules: Rules;
+  /** The rows below the watchers. Default: the rows of the command. */
+  readonly unwatched?: Rows;
 }
 
 export function execute(rows: Rows, requests: RequestStore, execution: Execution): CommandResult {
-  const { command, rules } = execution;
+  const { command, rules, unwatched = rows } = execution;
+  const revision = execution.entry.index;
   rows.deadlines.countMax = rules.deadlinesMax;
-  const indexed = mayChangeJobs(command) ? rules.jobs.indexed(rows, rules.jobs) : null;
-  const result = executeOn(indexed ?? rows, requests, execution);
-  indexed?.finish(execution.entry.index);
+  const layer = mayChangeJobs(command) ? rules.jobs.layerOf(rows, { revision, unwatched }) : null;
+  const result = executeOn(layer ?? rows, requests, execution);
+  layer?.finish(revision);
   return result;
 }
 
 function mayChangeJobs(command: Command): boolean {
   const plain = command.op === "once" ? command.command : command;
-  return (plain.op !== "put" && plain.op !== "delete") || concernsJobs(plain.key);
+  return (plain.op !== "put" && plain.op !== "delete") || mayBeOfJob(plain.key);
 }
 
 function executeOn(

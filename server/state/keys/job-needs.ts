@@ -12,8 +12,8 @@ import type { AppendStepOperation } from "../commands/transaction.ts";
 import { prefixRange } from "../commands/key-range.ts";
 import type { KeyNeed, PlainNeed, PlannedRow, Stages, StagesNeed } from "../port/prefetch.ts";
 import { firstKeysIn, type RowReader } from "../rows/rows.ts";
-import { jobGroupKeyOf, laneOfState, rangeOfJobGroup } from "../jobs/job-groups.ts";
-import { indexKeyOf } from "../jobs/job-index.ts";
+import { jobGroupKeyOf, laneOfState } from "../jobs/job-groups.ts";
+import { recordKeyOf } from "../jobs/job-record.ts";
 import { jobStateIn } from "../jobs/job-state.ts";
 import { pagesMax, rangeOfPages } from "../jobs/step-pages.ts";
 import { stepsCountKey } from "../jobs/step-upkeep.ts";
@@ -26,7 +26,7 @@ export function needsOfTakenJob(key: string): KeyNeed[] {
   if (job === null) return [];
   return [
     { kind: "key", key: jobValueKey(job.queue, job.id), use: "read" },
-    { kind: "key", key: indexKeyOf(job.queue, job.id), use: hiddenRow },
+    { kind: "key", key: recordKeyOf(job.queue, job.id), use: hiddenRow },
   ];
 }
 
@@ -35,7 +35,7 @@ export const needsOfLane = (queue: string, lane: string, count = 1): PlainNeed[]
   { kind: "key", key: jobGroupKeyOf(queue, lane), use: hiddenRow },
   {
     kind: "range",
-    range: rangeOfJobGroup(queue, lane),
+    range: prefixRange(dueKey(queue, lane)),
     limit: count + 1,
     use: "delete",
     related: needsOfTakenJob,
@@ -45,7 +45,7 @@ export const needsOfLane = (queue: string, lane: string, count = 1): PlainNeed[]
 /** The pages of a job, and its row in the index, which leads to a state that may have to wake. */
 const needsOfPages = (queue: string, id: string): PlainNeed[] => [
   { kind: "range", range: rangeOfPages(queue, id), limit: pagesMax, use: "read" },
-  { kind: "key", key: indexKeyOf(queue, id), use: hiddenRow },
+  { kind: "key", key: recordKeyOf(queue, id), use: hiddenRow },
 ];
 
 export const needsOfStep = ({ queue, token }: AppendStepOperation): PlainNeed[] => [

@@ -10,7 +10,9 @@ import type { Index } from "../../raft/entry.ts";
 import { decodeCommand } from "../commands/command-codec.ts";
 import type { CommandResult, OnceCommand, PlainCommand } from "../commands/command.ts";
 import { denoPrefix } from "../commands/deno-write.ts";
-import { dueKey } from "../commands/job-rows.ts";
+import { JobOverlay } from "../jobs/job-overlay.ts";
+import { JobView, stateRowOf } from "../jobs/job-view.ts";
+import { dueKey, jobValueKey } from "../commands/job-rows.ts";
 import { encodeResult } from "../commands/result-codec.ts";
 import type { Row } from "../commands/row.ts";
 import {
@@ -131,8 +133,10 @@ class Trial {
   constructor(state: EffectState, rows: RowState, rules: Rules) {
     this.#state = state;
     this.#rules = rules;
-    this.#rows = rows;
-    this.#overlay = new Overlay(unchangeable(rows));
+    const view = new JobView(unchangeable(rows));
+    const jobs = rules.jobs.hasRecords ? new JobOverlay(view.stored) : undefined;
+    this.#rows = view;
+    this.#overlay = new Overlay(Object.defineProperty(view, "jobs", { value: jobs }));
     this.#revision = state.applied.appliedIndex;
   }
 
@@ -197,7 +201,23 @@ class Trial {
     for (const each of operations) this.#skippedBytes += mostBytesOf(each);
   }
 
+  /** The sizes and the purpose of a write follow from the key form of its jobs. */
+  #writeKeysOfJobs(): void {
+    const [overlay, revision] = [this.#overlay, this.#revision as Index];
+    for (const [before, after] of overlay.jobs?.changes ?? []) {
+      if (before) overlay.remove(dueKey(before.queue, before.token));
+      if (after) overlay.put(stateRowOf(dueKey(after.queue, after.token), after), revision);
+      const job = after ?? before;
+      if (job === null || (before && after)) continue;
+      const key = jobValueKey(job.queue, job.id);
+      if (after?.value)
+        overlay.put({ key, value: after.value, contentType: after.contentType }, revision);
+      else overlay.remove(key);
+    }
+  }
+
   effect(): WriteEffect {
+    this.#writeKeysOfJobs();
     const changes = new SizeChanges(this.#rows, this.#overlay, this.#state.applied.appliedIndex);
     const keptBytes = this.#requestBytes + changes.resultBytes;
     const indexBytes = Math.max(0, indexGrowthOf(this.#rows, changes));

@@ -5,6 +5,7 @@ import type { Row, RowRevisions } from "../commands/row.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import type { BeforeChange, NewRow, Rows, ScanOptions, MachineRows } from "../rows/rows.ts";
 import type { JobEnd } from "../rows/job-ends.ts";
+import type { QueueNews } from "../rows/queue-news.ts";
 
 /** `expire`: the row was deleted because its deadline, or that of its lease, had passed. */
 export type ChangeType = "put" | "delete" | "expire";
@@ -38,6 +39,8 @@ export interface ChangeSink {
   touched(row: Row): void;
   /** The entry that is being applied has ended a job. */
   jobEnded?(queue: string, end: JobEnd): void;
+  /** The entry that is being applied has changed the records of a queue. */
+  queueChanged?(news: QueueNews): void;
   /** The entry is applied completely. Also called for entries that changed no row. */
   applied(index: Index): void;
   /** A flush of the applied entries begins. After a crash, the node may start with this state. */
@@ -107,6 +110,10 @@ export class WatchedRows implements Rows {
 
   jobEnded(queue: string, end: JobEnd): void {
     this.#sink.jobEnded?.(queue, end);
+  }
+
+  queueChanged(news: QueueNews): void {
+    this.#sink.queueChanged?.(news);
   }
 
   get leased(): Rows["leased"] {

@@ -12,21 +12,21 @@ import { buildIndex, randomPlayer, type Player } from "./players.ts";
 
 type Write = (kv: ReturnType<typeof connect>, key: string, player: Player) => Promise<unknown>;
 
-const indexKeyOf = (key: string, { team, score }: Player): string =>
+const recordKeyOf = (key: string, { team, score }: Player): string =>
   `ranking/${team}/${String(score).padStart(10, "0")}/${key}`;
 
 const put: Write = (kv, key, player) => kv.put(key, JSON.stringify(player));
 
 const putByHand: Write = async (kv, key, player) => {
   const old = await kv.get(key);
-  const oldKeys = old ? [indexKeyOf(key, JSON.parse(old.text()) as Player)] : [];
+  const oldKeys = old ? [recordKeyOf(key, JSON.parse(old.text()) as Player)] : [];
   const { succeeded } = await kv
     .txn()
     .when(old ? { key, revision: old.revision } : { key, exists: false })
     .do(
       ...oldKeys.map((each) => ({ op: "delete", key: each }) as const),
       { op: "put", key, value: JSON.stringify(player) },
-      { op: "put", key: indexKeyOf(key, player), value: "" },
+      { op: "put", key: recordKeyOf(key, player), value: "" },
     )
     .commit();
   if (!succeeded) throw new Error("a transaction has met a conflict");

@@ -19,7 +19,7 @@ import type { SeriesNamesResult } from "../../../server/state/commands/series.ts
 import { indexListIn } from "../../../server/state/indexes/index-list.ts";
 import { entriesPrefix, textOf } from "../../../server/state/indexes/index-rows.ts";
 import { dueSlices } from "../../../server/state/indexes/slices.ts";
-import { indexKeyOf } from "../../../server/state/jobs/job-index.ts";
+import { recordKeyOf } from "../../../server/state/jobs/job-record.ts";
 import { leasesPrefix } from "../../../server/state/jobs/taken-jobs.ts";
 import {
   isHidden,
@@ -178,7 +178,7 @@ export class StoreReads {
   #jobs(): unknown[] {
     return this.#drawn.queues.map((queue) => {
       const store = this.#storeOf(`${queue}/`);
-      const hidden = [indexKeyOf(queue, ""), leasesPrefix(queue)].flatMap((prefix) =>
+      const hidden = [recordKeyOf(queue, ""), leasesPrefix(queue)].flatMap((prefix) =>
         listed(store, prefix),
       );
       const next = runIn(

@@ -13,7 +13,7 @@ import {
   type TransactionOperation,
 } from "../../../server/state/commands/transaction.ts";
 import { concurrencyKey } from "../../../server/state/jobs/job-gate.ts";
-import { indexKeyOf } from "../../../server/state/jobs/job-index.ts";
+import { recordKeyOf } from "../../../server/state/jobs/job-record.ts";
 import { execute } from "../../../server/state/keys/execute.ts";
 import type { Feature } from "../../../server/state/features/known-features.ts";
 import { rulesIn } from "../../../server/state/rules.ts";
@@ -93,7 +93,7 @@ for (const [when, features, hasJobTurns] of [
   test(`${when} job-turns, a key with an ordinal is ${hasJobTurns ? "a" : "no"} job`, () => {
     const queue = new Queue(features);
     queue.add("00000000000001.00000000000001-a", "");
-    assert.is(queue.stored.has(indexKeyOf("q", "a")), hasJobTurns);
+    assert.is(queue.stored.has(recordKeyOf("q", "a")), hasJobTurns);
     assert.is(queue.next(1).length, hasJobTurns ? 1 : 0);
   });
 

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { TransactionOperation } from "../../../../server/state/commands/transaction.ts";
-import { jobIndexPrefix } from "../../../../server/state/jobs/job-index.ts";
+import { recordPrefix } from "../../../../server/state/jobs/job-record.ts";
 import { TestStore } from "../../test-store.ts";
 import { appOf } from "../../raw-http.ts";
 import { TestTime } from "../../../test-time.ts";
@@ -33,7 +33,7 @@ export class JobScene {
 
   /** Leaves the jobs as they were stored before they had an index. */
   dropIndex(): void {
-    const keys = () => [...this.store.rows.keys()].filter((key) => key.startsWith(jobIndexPrefix));
+    const keys = () => [...this.store.rows.keys()].filter((key) => key.startsWith(recordPrefix));
     for (const key of keys()) this.store.dropRow(key);
     assert.equal(keys(), []);
   }

@@ -18,7 +18,7 @@ import {
   scheduleLane,
   type JobState,
 } from "../../../../../server/state/commands/job-rows.ts";
-import { jobIndexPrefix, tokenInIndex } from "../../../../../server/state/jobs/job-index.ts";
+import { recordPrefix, tokenInRecord } from "../../../../../server/state/jobs/job-record.ts";
 import { jobStateIn } from "../../../../../server/state/jobs/job-state.ts";
 import { isLeased } from "../../../../../server/state/jobs/taken-jobs.ts";
 import type { ClientScene } from "../../scene.ts";
@@ -170,13 +170,13 @@ export class JobModel {
     const { history, revision } = this.#scene;
     const rowsOf = (prefix: string) => history.rowsAt(revision, (key) => key.startsWith(prefix));
     for (const queue of [this.queue, failedQueue(this.queue)]) {
-      const prefix = `${jobIndexPrefix}${queue}\0`;
+      const prefix = `${recordPrefix}${queue}\0`;
       const expected = rowsOf(duePrefix(queue)).flatMap(({ key }) => {
         const job = jobOfKey(key);
         return job === null ? [] : `${job.id} ${key}`;
       });
       const actual = rowsOf(prefix).map(
-        (row) => `${row.key.slice(prefix.length)} ${dueKey(queue, tokenInIndex(row))}`,
+        (row) => `${row.key.slice(prefix.length)} ${dueKey(queue, tokenInRecord(row))}`,
       );
       const [wanted, found] = [expected.sort().join(", "), actual.sort().join(", ")];
       claim(wanted === found, () => `the index of ${queue} has [${found}] for [${wanted}]`);

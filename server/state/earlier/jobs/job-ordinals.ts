@@ -14,11 +14,11 @@ import {
   tokenOfDueKey,
   ordinalMax,
   type TokenParts,
-} from "../commands/job-rows.ts";
-import type { KeyRange } from "../commands/key-range.ts";
-import type { PutJobOperation } from "../commands/transaction.ts";
-import type { Rows } from "../rows/rows.ts";
-import type { QueuedJob } from "./taken-jobs.ts";
+} from "../../commands/job-rows.ts";
+import type { KeyRange } from "../../commands/key-range.ts";
+import type { PutJobOperation } from "../../commands/transaction.ts";
+import type { Rows } from "../../rows/rows.ts";
+import type { QueuedJob } from "../../jobs/job-record.ts";
 
 /** Maximum number of keys that the search for the last job looks at. A program may have put other keys among the jobs. */
 const scannedKeysMax = 16;

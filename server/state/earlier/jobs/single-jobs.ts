@@ -3,7 +3,7 @@
  * and while the job is remembered after its end (`commands/job-rows.ts`).
  */
 
-import { must } from "../../base/assert.ts";
+import { must } from "../../../base/assert.ts";
 import {
   dueKey,
   failedQueue,
@@ -12,27 +12,26 @@ import {
   jobResultKey,
   jobValueKey,
   partsOfToken,
-} from "../commands/job-rows.ts";
+} from "../../commands/job-rows.ts";
 import type {
   CancelJobOperation,
   FinishJobOperation,
   PutJobOperation,
-  TransactionOperation,
   TransactionOperationResult,
-} from "../commands/transaction.ts";
-import { tokenAfterRelease } from "./job-groups.ts";
-import { indexKeyOf, queued, removeState, tokenInIndex } from "./job-index.ts";
-import type { JobEntry } from "./job-rules.ts";
-import { keptMsOf } from "./job-state.ts";
+} from "../../commands/transaction.ts";
+import { tokenAfterRelease } from "../../jobs/job-groups.ts";
+import { queued, removeState } from "./indexed-jobs.ts";
+import { recordKeyOf, tokenInRecord } from "../../jobs/job-record.ts";
+import type { JobEntry } from "./keyed-rules.ts";
+import { keptMsOf } from "../../jobs/job-state.ts";
 import type { JobOrdinals } from "./job-ordinals.ts";
-import { deferReport } from "./late-ends.ts";
-import { endWithResult, reportToParent } from "./step-records.ts";
-import type { Rows } from "../rows/rows.ts";
+import { endWithResult, reportToParent } from "../../jobs/step-records.ts";
+import type { Rows } from "../../rows/rows.ts";
 
 const json = "application/json";
 
 /** The id is taken if one of these keys exists. */
-export const keysOfId = (queue: string, id: string): string[] => [
+const keysOfId = (queue: string, id: string): string[] => [
   jobValueKey(queue, id),
   jobValueKey(failedQueue(queue), id),
   jobDoneKey(queue, id),
@@ -57,12 +56,6 @@ export function putJob(
   return { op, token, isAdded: true };
 }
 
-export const needsLostJob = (rows: Rows, operation: TransactionOperation): boolean =>
-  (operation.op === "finishJob" || (operation.op === "appendStep" && !operation.isSignal)) &&
-  rows.revisions(
-    dueKey(operation.queue, tokenAfterRelease(rows, operation.queue, operation.token)),
-  ) === null;
-
 /** Returns false if no job has the token. A job that no taker has is cancelled, and leaves nothing. */
 export function finishJob(
   rows: Rows,
@@ -78,11 +71,8 @@ export function finishJob(
   rows.remove(jobValueKey(queue, id));
   const state = rules.stateIn(row.value);
   if (state.isTaken === true) rows.jobEnded?.(queue, "finished");
-  if (state.parent !== undefined && state.isTaken === true) {
-    const child = { queue, id, state: row.value, result };
-    if (!rules.hasJobRecords || !deferReport(rows, child, revision))
-      reportToParent(rows, state.parent, { end: endWithResult(result), revision });
-  }
+  if (state.parent !== undefined && state.isTaken === true)
+    reportToParent(rows, state.parent, { end: endWithResult(result), revision });
   const keptMs = keptMsOf(state);
   if (keptMs === 0 || state.isTaken !== true) return true;
   const done = { key: jobDoneKey(queue, id), value: row.value, contentType: json };
@@ -98,8 +88,8 @@ export function finishJob(
 export function cancelJob(rows: Rows, { queue, token }: CancelJobOperation): boolean {
   const id = partsOfToken(token)?.id ?? "";
   // A job that is not in the index has not moved.
-  const indexed = isInJobGroupLane(token) ? null : rows.get(indexKeyOf(queue, id));
-  const current = indexed ? tokenInIndex(indexed) : tokenAfterRelease(rows, queue, token);
+  const indexed = isInJobGroupLane(token) ? null : rows.get(recordKeyOf(queue, id));
+  const current = indexed ? tokenInRecord(indexed) : tokenAfterRelease(rows, queue, token);
   if (rows.remove(dueKey(queue, current)) === null) return false;
   rows.remove(jobValueKey(queue, id));
   return true;

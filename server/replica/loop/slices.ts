@@ -1,5 +1,6 @@
 /**
- * Proposes the slices that build, sweep and clear indexes of values (`server/state/indexes/slices.ts`), while this replica leads.
+ * Proposes the slices that build, sweep and clear indexes of values (`server/state/indexes/slices.ts`), and those that migrate
+ * jobs (`server/state/jobs/job-migration.ts`), while this replica leads.
  *
  * A wave (`wave-pace.ts`) has equally many slices of each kind that is due. They follow the keys that clients create. Otherwise a
  * build might never end, and removed keys would pile up.
@@ -9,11 +10,17 @@
 
 import { machineNumbers } from "../../state/commands/command-header.ts";
 import { encodeIndexCommand, type IndexSlice } from "../../state/commands/field-index.ts";
+import { encodeCommand } from "../../state/commands/command-codec.ts";
+import { transactionOf } from "../../state/commands/transaction.ts";
+import { isActive } from "../../state/features/known-features.ts";
+import { isSliceDue } from "../../state/jobs/job-migration.ts";
 import { dueSlices, sliceKeys } from "../../state/indexes/slices.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 import { WavePace } from "./wave-pace.ts";
 
-export interface IndexSlicesOptions extends Pick<
+type Slice = IndexSlice | "migrateJobs";
+
+export interface SlicesOptions extends Pick<
   ReplicaParts,
   "groupSpace" | "machine" | "nowMs" | "quota" | "raft" | "traffic" | "writes"
 > {
@@ -24,14 +31,14 @@ export interface IndexSlicesOptions extends Pick<
 /** The shares of the time beside requests. Queries wait for a build and a sweep, but not for the rows of a dropped index. */
 const [awaitedShare, clearShare] = [1 / 2, 1 / 5];
 
-export class IndexSlices {
-  readonly #options: IndexSlicesOptions;
+export class Slices {
+  readonly #options: SlicesOptions;
   #inFlight = 0;
   readonly #pace = new WavePace();
   /** Slices are due, and wait for a later tick. */
   isPausing = false;
 
-  constructor(options: IndexSlicesOptions) {
+  constructor(options: SlicesOptions) {
     this.#options = options;
   }
 
@@ -49,27 +56,33 @@ export class IndexSlices {
     for (const slice of due) for (let nth = 0; nth < count; nth++) this.#propose(slice);
   }
 
-  #shareOf(due: readonly IndexSlice[]): number | null {
+  #shareOf(due: readonly Slice[]): number | null {
     const { groupSpace, nowMs, quota, traffic } = this.#options;
     if (traffic.isIdle(nowMs()) || (groupSpace.shortage ?? quota.shortage) !== null) return null;
     return due.every((slice) => slice === "clear") ? clearShare : awaitedShare;
   }
 
-  #due(): IndexSlice[] {
+  #due(): Slice[] {
     const { groupSpace, machine, quota, raft } = this.#options;
     if (raft.role.kind !== "leader" || raft.role.transfer !== null) return [];
-    // A lack of space pauses builds. The other slices free space.
-    return machine
-      .readRows(dueSlices)
-      .filter((slice) => slice !== "build" || (groupSpace.shortage ?? quota.shortage) === null);
+    const due: Slice[] = machine.readRows(dueSlices);
+    // A lack of space pauses builds and the migration. The other slices free space.
+    if ((groupSpace.shortage ?? quota.shortage) !== null)
+      return due.filter((slice) => slice !== "build");
+    const hasRecords = isActive(machine.applied.configuration, "job-records");
+    return hasRecords && machine.readRows(isSliceDue) ? [...due, "migrateJobs"] : due;
   }
 
-  #propose(op: IndexSlice): void {
+  #propose(op: Slice): void {
     const { added, nowMs, writes } = this.#options;
     const done = (): void => {
       if (--this.#inFlight === 0) this.#pace.ended(nowMs());
     };
-    if (!writes.add(encodeIndexCommand({ op }), nowMs(), done, machineNumbers.indexes)) return;
+    const isAdded =
+      op === "migrateJobs"
+        ? writes.add(encodeCommand(transactionOf([], { op })), nowMs(), done, machineNumbers.keys)
+        : writes.add(encodeIndexCommand({ op }), nowMs(), done, machineNumbers.indexes);
+    if (!isAdded) return;
     this.#inFlight++;
     added();
   }

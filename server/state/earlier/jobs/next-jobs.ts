@@ -1,36 +1,27 @@
-/**
- * Executes the operation `nextJobs`, which finishes jobs and takes the next ones (`commands/job-rows.ts`).
- *
- * The operation cannot fail, and stores little besides the rows that it replaces. So it goes on when space is short. A job
- * without a try left may need space and further rights, and a schedule needs a calendar. So the operation only reports these.
- *
- * The result has no values, because it is stored with the idempotency key of the request.
- */
+/** Executes the operation `nextJobs` on jobs that are keys. `../../jobs/job-moves.ts` explains it. */
 
 import {
   dueKey,
-  jobStateBytes,
   jobToken,
   jobValueKey,
   logLane,
   priorityOf,
   scheduleLane,
   tokenOfDueKey,
-  type JobState,
-} from "../commands/job-rows.ts";
-import { valueBytesMax } from "../commands/row.ts";
+} from "../../commands/job-rows.ts";
+import { valueBytesMax } from "../../commands/row.ts";
 import {
   exchangeJobsMax,
   type NextJobsOperation,
   type NextJobsResult,
-} from "../commands/transaction.ts";
+} from "../../commands/transaction.ts";
 import { DueJobs, type DueJob } from "./due-jobs.ts";
-import { putState, queued, releaseJobGroups, removeState } from "./job-index.ts";
-import { JobGate } from "./job-gate.ts";
-import type { JobEntry } from "./job-rules.ts";
-import { isSuspect, isUsedUp, takenState } from "./job-state.ts";
-import type { Rows } from "../rows/rows.ts";
-import { freePlaces, revokeEndedLeases } from "./taken-jobs.ts";
+import { putState, queued, releaseJobGroups, removeState } from "./indexed-jobs.ts";
+import { JobGate } from "../../jobs/job-gate.ts";
+import type { JobEntry } from "./keyed-rules.ts";
+import { isSuspect, isUsedUp } from "../../jobs/job-state.ts";
+import type { Rows } from "../../rows/rows.ts";
+import { freePlaces, revokeEndedLeases } from "../../jobs/taken-jobs.ts";
 
 /** Maximum number of due schedules that one operation reports. */
 const schedulesMax = 16;
@@ -88,15 +79,6 @@ export function nextJobs(
   }
   const result = { op: "nextJobs", finished, taken, usedUp } as const;
   return suspects.length === 0 ? result : { ...result, suspects };
-}
-
-/** Jobs with equal states share the bytes of the new state. */
-const knownTaken = new WeakMap<JobState, Uint8Array>();
-
-export function takenBytes(before: JobState): Uint8Array {
-  let bytes = knownTaken.get(before);
-  if (bytes === undefined) knownTaken.set(before, (bytes = jobStateBytes(takenState(before))));
-  return bytes;
 }
 
 const isBeforeReleased = (job: DueJob | undefined): boolean =>

@@ -1,0 +1,56 @@
+/** Tells the parts that follow the jobs of one entry about each change, whichever command makes it. */
+
+import type { Index } from "../../raft/entry.ts";
+import type { Row } from "../commands/row.ts";
+import type { Rows } from "../rows/rows.ts";
+import { DormantSchedules } from "./dormant-schedules.ts";
+import type { Job } from "./job-record.ts";
+import { LateEnds } from "./late-ends.ts";
+import { StepUpkeep } from "./step-upkeep.ts";
+import { TakenJobs } from "./taken-jobs.ts";
+
+export class JobObservers {
+  readonly #revision: Index;
+  readonly #taken: TakenJobs;
+  readonly #dormant: DormantSchedules;
+  readonly #steps: StepUpkeep;
+  readonly #lateEnds: LateEnds;
+
+  constructor(rows: Rows & { stateOf(queue: string, id: string): Row | null }, revision: Index) {
+    this.#revision = revision;
+    this.#taken = new TakenJobs(rows);
+    this.#dormant = new DormantSchedules(rows);
+    this.#steps = new StepUpkeep(rows, true);
+    this.#lateEnds = new LateEnds(rows);
+  }
+
+  change(before: Job | null, after: Job | null): void {
+    if (before !== null) this.#taken.afterRemoval(before);
+    if (after !== null) {
+      this.#taken.afterPut(after, after.stateBytes, this.#revision);
+      this.#dormant.afterPut(after);
+      this.#steps.afterPut(after, after.stateBytes);
+    } else if (before !== null) {
+      this.#dormant.afterRemoval(before, before.stateBytes);
+      this.#steps.afterRemoval(before, before.stateBytes);
+    }
+  }
+
+  /** Call it for an ordinary key of a queue. */
+  beforeKeyChange(key: string, why?: "delete" | "expire"): void {
+    this.#lateEnds.beforeChange(key, why);
+  }
+
+  /** `added` is 1 for a new row, -1 for a deleted row, and otherwise 0. */
+  afterKeyChange(key: string, added: number): void {
+    this.#taken.afterOtherChange(key);
+    this.#steps.afterOtherChange(key, added);
+  }
+
+  /** Call it after the last change of the command. */
+  finish(): void {
+    this.#lateEnds.finish(this.#revision);
+    this.#steps.finish(this.#revision);
+    this.#dormant.release(this.#revision);
+  }
+}

@@ -1,0 +1,81 @@
+/** Collects the changes of jobs in a transaction that may fail, or in the trial of a write, as `Overlay` does for rows. */
+
+import { must } from "../../base/assert.ts";
+import type { TokenRange } from "./job-order.ts";
+import { recordKeyOf, type Job, type QueuedJob } from "./job-record.ts";
+import type { Jobs } from "./job-table.ts";
+import type { JobReader } from "./stored-jobs.ts";
+
+export type JobChange = readonly [before: Job | null, after: Job | null];
+
+export class JobOverlay implements Jobs {
+  readonly changes: JobChange[] = [];
+  readonly #base: JobReader;
+  /** By the key of the record. Null if the job was removed. */
+  readonly #jobs = new Map<string, Job | null>();
+
+  constructor(base: JobReader) {
+    this.#base = base;
+  }
+
+  find(queue: string, id: string): Job | null {
+    const changed = this.#jobs.get(recordKeyOf(queue, id));
+    return changed === undefined ? this.#base.find(queue, id) : changed;
+  }
+
+  withToken(queue: string, token: string): Job | null {
+    const changed = this.#jobs.get(recordKeyOf(queue, token.slice(token.indexOf("-") + 1)));
+    if (changed === undefined) return this.#base.withToken(queue, token);
+    return changed?.token === token ? changed : null;
+  }
+
+  has(queue: string, id: string): boolean {
+    const changed = this.#jobs.get(recordKeyOf(queue, id));
+    return changed === undefined ? this.#base.has(queue, id) : changed !== null;
+  }
+
+  /** Of the stored jobs, only the first one is read. */
+  idsWith(queue: string, prefix: string): string[] {
+    const start = recordKeyOf(queue, prefix);
+    const ids = [...this.#jobs].flatMap(([key, job]) =>
+      job && key.startsWith(start) ? job.id : [],
+    );
+    for (const id of this.#base.idsWith(queue, prefix))
+      if (!this.#jobs.has(recordKeyOf(queue, id))) return [...ids, id].sort();
+    return ids.sort();
+  }
+
+  /** It lacks the jobs that were added or moved here. Only the trial of a take asks. */
+  first(queue: string, range: TokenRange, count: number): string[] {
+    return this.#base.first(queue, range, count);
+  }
+
+  valueOf(job: Job): Uint8Array {
+    return this.#base.valueOf(job);
+  }
+
+  nextOrdinal(job: Omit<QueuedJob, "ordinal">): number {
+    return this.#base.nextOrdinal(job);
+  }
+
+  change(before: Job | null, after: Job | null): void {
+    const { queue, id } = must(before ?? after, "a change has a job");
+    this.#jobs.set(recordKeyOf(queue, id), after);
+    this.changes.push([before, after]);
+  }
+
+  releaseJobGroups(): readonly string[] {
+    return [];
+  }
+
+  migrate(): void {}
+
+  /** Call it after the rows of the transaction are applied, because they may have changed the same jobs through their keys. */
+  applyChanges(jobs: Jobs): void {
+    for (const [before, after] of this.changes) {
+      const { queue, id, token } = must(before ?? after, "a change has a job");
+      const stored = jobs.find(queue, id) ?? (before && jobs.withToken(queue, token));
+      if (stored !== null || after !== null) jobs.change(stored, after);
+    }
+  }
+}

@@ -1,0 +1,140 @@
+/**
+ * Shows a job in its *key form*, as the two keys in `../commands/job-rows.ts`. Exports have that form, and the requests of a node
+ * read it. So the nodes need no second way to read jobs during a hold or a migration.
+ *
+ * Only a read of one such key, and a range within `QUEUE/due/`, show jobs. A wider list shows none, because no watch would
+ * report their changes.
+ */
+
+import {
+  duePrefixOf,
+  jobOfKey,
+  jobOfValueKey,
+  leaseLane,
+  mayBeOfJob,
+} from "../commands/job-rows.ts";
+import { compareKeys, type KeyRange } from "../commands/key-range.ts";
+import { noBytes, type Row, type RowRevisions } from "../commands/row.ts";
+import { RowsLayer } from "../rows/rows-layer.ts";
+import { mergeRows, type RowChange, type Rows, type ScanOptions } from "../rows/rows.ts";
+import type { TokenRange } from "./job-order.ts";
+import type { Job } from "./job-record.ts";
+import { queueListPrefix } from "./job-table.ts";
+import { StoredJobs } from "./stored-jobs.ts";
+
+const queueOfPrefix = (prefix: string): string => prefix.slice(0, -"/due/".length);
+
+/** The part of a range that is within the queue with this `duePrefix`. */
+function tokensIn(prefix: string, { start, end }: KeyRange, last = leaseLane): TokenRange {
+  const endToken = end.startsWith(prefix) ? end.slice(prefix.length) : last;
+  return {
+    start: start.startsWith(prefix) ? start.slice(prefix.length) : "",
+    end: endToken < last ? endToken : last,
+  };
+}
+
+const pageTokensMax = 64;
+
+export const stateRowOf = (key: string, { stateBytes: value, revision }: Job): Row => ({
+  key,
+  value,
+  contentType: "application/json",
+  revision,
+  createRevision: revision,
+});
+
+export class JobView extends RowsLayer {
+  #stored: StoredJobs | null = null;
+  readonly #rows: Rows;
+
+  constructor(rows: Rows) {
+    super(rows);
+    this.#rows = rows;
+  }
+
+  get stored(): StoredJobs {
+    return (this.#stored ??= new StoredJobs(this.#rows));
+  }
+
+  override revisions(key: string): RowRevisions | null {
+    return (mayBeOfJob(key) ? this.#rowOfJob(key, false) : null) ?? super.revisions(key);
+  }
+
+  override get(key: string): Row | null {
+    return (mayBeOfJob(key) ? this.#rowOfJob(key, true) : null) ?? super.get(key);
+  }
+
+  #rowOfJob(key: string, hasValue: boolean): Row | null {
+    const place = jobOfKey(key);
+    const named = place ?? jobOfValueKey(key);
+    const job = named && this.stored.find(named.queue, named.id);
+    if (job === null || job.isKeys) return null;
+    if (place !== null) {
+      const isThere =
+        job.dueMs === place.dueMs && job.lane === place.lane && job.ordinal === place.ordinal;
+      return isThere ? stateRowOf(key, job) : null;
+    }
+    const { contentType, createRevision } = job;
+    const value = hasValue ? this.stored.valueOf(job) : noBytes;
+    return { key, value, contentType, revision: createRevision, createRevision };
+  }
+
+  override scan(range: KeyRange, options: ScanOptions): Iterable<Row> {
+    const own = duePrefixOf(range);
+    if (own === null && options.withJobs !== true) return super.scan(range, options);
+    const states = this.#statesIn(own === null ? this.#prefixesIn(range) : [own], range, options);
+    return mergeRows(super.scan(range, options), states, options);
+  }
+
+  /** The `duePrefix` of each queue that may have jobs in the range. */
+  *#prefixesIn({ start, end }: KeyRange): Generator<string> {
+    if (compareKeys(start, end) >= 0) return;
+    const first = duePrefixOf({ start, end: start });
+    if (first !== null && first !== start) yield first;
+    const listed = { start: queueListPrefix + start, end: queueListPrefix + end };
+    for (const { key } of super.scan(listed, { reverse: false, keysOnly: true }))
+      yield key.slice(queueListPrefix.length);
+  }
+
+  *#statesIn(
+    prefixes: Iterable<string>,
+    range: KeyRange,
+    { reverse, keysOnly, indexOnly }: ScanOptions,
+  ): Generator<RowChange> {
+    for (const prefix of prefixes) {
+      const queue = queueOfPrefix(prefix);
+      for (const token of this.#tokensOf(queue, tokensIn(prefix, range), reverse)) {
+        const key = prefix + token;
+        const job = indexOnly === true ? null : this.stored.withToken(queue, token);
+        const row = job === null ? keyAlone(key) : stateRowOf(key, job);
+        yield [key, keysOnly ? { ...row, value: noBytes } : row];
+      }
+    }
+  }
+
+  *#tokensOf(queue: string, { start, end }: TokenRange, reverse: boolean): Generator<string> {
+    const order = this.stored.orderOf(queue);
+    if (reverse) {
+      for (let last; (last = order.last({ start, end })) !== null; end = last) yield last;
+      return;
+    }
+    for (let count = 2; ; count = pageTokensMax) {
+      const tokens = order.first({ start, end }, count);
+      yield* tokens;
+      if (tokens.length < count) return;
+      start = `${tokens.at(-1)} `;
+    }
+  }
+
+  /** The number of records in a range, which a count of its keys lacks. A range in `leaseLane` counts taken jobs. */
+  countJobs(range: KeyRange): number {
+    const prefix = duePrefixOf(range);
+    if (prefix === null) return 0;
+    const isOfLeases = compareKeys(range.start, prefix + leaseLane) >= 0;
+    const tokens = tokensIn(prefix, range, isOfLeases ? `${leaseLane}~` : leaseLane);
+    return this.stored.orderOf(queueOfPrefix(prefix)).count(tokens);
+  }
+}
+
+const keyAlone = (key: string): Row =>
+  ({ key, value: noBytes, contentType: null, revision: 0, createRevision: 0 }) as Row;
