@@ -310,7 +310,7 @@ export class KeyCalls {
     }
     const queues = this.#together.writeQueues;
     const joined = this.#order.strandFor(claims, queues.use);
-    if (joined === null || !this.#together.takesReads || !fitsInStrand(json, options)) {
+    if (joined === null || !fitsInStrand(json, options, this.#together)) {
       return this.#order.run(claims, call, () => send(json, options));
     }
     const { strand, key } = joined;

@@ -39,9 +39,10 @@ export type RequestedTransaction = TransactionWith<RequestedOperation>;
 
 export const requestedTransactionOf = (
   json: unknown,
+  path = "",
 ): Result<{ readonly value: RequestedTransaction }> =>
   reading(() => {
-    const fields = new Fields(json, "");
+    const fields = new Fields(json, path);
     const transaction = readTransactionWith(fields, readRequested);
     checkLength(fields, "then", transaction.then);
     checkLength(fields, "else", transaction.otherwise);

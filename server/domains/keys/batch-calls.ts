@@ -11,6 +11,11 @@
 import { failedCondition, type Conditions } from "../../api/headers.ts";
 import { jsonBody, type BodyPieces } from "../../api/http/pieces.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
+import {
+  concernsNoJob,
+  requestedTransactionOf,
+  type RequestedTransaction,
+} from "../../api/operations/requested-transaction.ts";
 import { assert, must, unreachable } from "../../base/assert.ts";
 import {
   atomicAnswer,
@@ -20,28 +25,20 @@ import {
   transactionAnswer,
 } from "../../replica/requests/command-answers.ts";
 import { batchPartsMax, fitsInBatch, type BatchedResult } from "../../state/commands/batch.ts";
-import {
-  readsOnly,
-  transactionOf,
-  type TransactionCommand,
-} from "../../state/commands/transaction.ts";
+import { readsOnly, transactionOf } from "../../state/commands/transaction.ts";
 import { badRequest, invalidValue, type Failure, type Result } from "../../store/failure.ts";
 import { Fields, reading } from "../../store/format/json-fields.ts";
 import { integerJson } from "../../store/format/json-row.ts";
-import {
-  readIncrement,
-  readLifetime,
-  resultJson,
-  transactionOfJson,
-} from "../../store/format/transaction-json.ts";
+import { readIncrement, readLifetime } from "../../store/format/transaction-json.ts";
 import type { Match } from "../../store/options.ts";
 import { keyOfItem, batchItemsIn } from "./batch-body.ts";
+import { outlineOf, resultsJson } from "./transaction-jobs.ts";
 import { pathIn } from "./transaction.ts";
 import { isCount } from "../../base/json.ts";
 
 export interface BatchCall {
   readonly op: "put" | "delete" | "incr" | "txn";
-  readonly transaction: TransactionCommand;
+  readonly transaction: RequestedTransaction;
   /** The conditions of a put or a delete. */
   readonly conditions: Conditions;
 }
@@ -60,7 +57,11 @@ export function callsIn(body: Uint8Array): Result<{ readonly calls: readonly Bat
 /** Reads a batch of queries. */
 export function queriesIn(body: Uint8Array): ReturnType<typeof callsIn> {
   const batch = callsIn(body);
-  const at = batch.ok ? batch.calls.findIndex(({ transaction }) => !readsOnly(transaction)) : -1;
+  const at = batch.ok
+    ? batch.calls.findIndex(
+        ({ transaction }) => !concernsNoJob(transaction) || !readsOnly(transaction),
+      )
+    : -1;
   if (at < 0) return batch;
   const problem = "is not a transaction that only reads; send it to /v1/batch/calls";
   return badRequest(`\`[${at}]\` ${problem}`, `[${at}]`);
@@ -134,10 +135,11 @@ function incrementCall(fields: Fields, key: string): BatchCall {
 }
 
 function transactionCall(json: unknown, name: string): BatchCall | Failure {
-  const read = transactionOfJson(json, name);
+  const read = requestedTransactionOf(json, name);
   if (!read.ok) return read;
   const transaction = read.value;
-  if (fitsInBatch(transaction)) return { op: "txn", transaction, conditions: unconditional };
+  if (fitsInBatch(outlineOf(transaction)))
+    return { op: "txn", transaction, conditions: unconditional };
   const problem = `has a range, or more than ${batchPartsMax} conditions and operations`;
   return badRequest(`\`${name}\` ${problem}; send it to /v1/txn`, name);
 }
@@ -184,10 +186,10 @@ function itemOf({ op, transaction, conditions }: BatchCall, result: BatchedResul
   }
 }
 
-function transactionItem(transaction: TransactionCommand, result: BatchedResult): unknown {
+function transactionItem(transaction: RequestedTransaction, result: BatchedResult): unknown {
   const answer = transactionAnswer(result);
   if (!answer.ok) return JSON.parse(problemText({ ...answer, ...pathIn(answer, transaction) }));
-  return [answer.revision, answer.succeeded, answer.results.map(resultJson)];
+  return [answer.revision, answer.succeeded, resultsJson(transaction, answer)];
 }
 
 function writeProblem(failure: Failure, conditions: Conditions): string {

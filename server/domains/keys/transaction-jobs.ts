@@ -7,29 +7,42 @@ import {
   type RequestedTransaction,
 } from "../../api/operations/requested-transaction.ts";
 import { jobValueKey } from "../../state/commands/job-rows.ts";
+import type { TransactionCommand } from "../../state/commands/transaction.ts";
 import { oneResultEach } from "../../state/earlier/job-additions.ts";
 import { shownValue, type Failure, type Result } from "../../store/failure.ts";
 import { resultJson } from "../../store/format/transaction-json.ts";
 import { recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";
 import { idOfJob, jobIdsOf, queueWithoutShardKey } from "../../api/operations/new-jobs.ts";
 import type { OnceOptions } from "../../store/options.ts";
-import type { Store } from "../../store/store.ts";
+import type { Store, TransactionAnswer } from "../../store/store.ts";
 import { firstKeyOf } from "../../store/transaction-keys.ts";
 
-/** The id and the time of a job are no part of its shard key. */
+const standIns = { nowMs: 0, wallMs: 0, ids: { next: () => "0" }, newLink: () => "0" };
+
+/** The operations that the log will get, with other ids and times. These are no part of a shard key. */
+export const outlineOf = (sent: RequestedTransaction): TransactionCommand =>
+  concernsNoJob(sent) ? sent : withPutsOfJobs(sent, standIns);
+
 export const firstKeyWithJobs = (sent: RequestedTransaction): string | undefined =>
-  firstKeyOf(
-    concernsNoJob(sent)
-      ? sent
-      : withPutsOfJobs(sent, {
-          nowMs: 0,
-          wallMs: 0,
-          ids: { next: () => "0" },
-          newLink: () => "0",
-        }),
-  );
+  firstKeyOf(outlineOf(sent));
 
 const linkBytes = 16;
+
+/** Resolves to the function that makes the transactions for the log. */
+export async function loggedForms(
+  store: Store,
+  jobs: JobSurroundings,
+): Promise<Result<{ readonly logged: (sent: RequestedTransaction) => TransactionCommand }>> {
+  const clocks = await recentClocks(store, jobs);
+  if ("ok" in clocks) return clocks;
+  const context = {
+    nowMs: clocks.logMs,
+    wallMs: clocks.wallMs,
+    ids: jobIdsOf(jobs),
+    newLink: () => Buffer.from(jobs.random.bytes(linkBytes)).toString("base64url"),
+  };
+  return { ok: true, logged: (sent) => withPutsOfJobs(sent, context) };
+}
 
 type JsonAnswer = Result<{
   readonly succeeded: boolean;
@@ -42,28 +55,29 @@ export async function transactWithJobs(
   sent: RequestedTransaction,
   { store, once, jobs }: { store: Store; once: OnceOptions; jobs: JobSurroundings },
 ): Promise<JsonAnswer> {
-  const clocks = await recentClocks(store, jobs);
-  if ("ok" in clocks) return clocks;
-  const logged = withPutsOfJobs(sent, {
-    nowMs: clocks.logMs,
-    wallMs: clocks.wallMs,
-    ids: jobIdsOf(jobs),
-    newLink: () => Buffer.from(jobs.random.bytes(linkBytes)).toString("base64url"),
-  });
-  const done = await store.transact(logged, once);
+  const forms = await loggedForms(store, jobs);
+  if (!forms.ok) return forms;
+  const done = await store.transact(forms.logged(sent), once);
   if (!done.ok) {
     const detail = splitQueueIn(done, sent);
     return detail === undefined ? done : { ...done, detail };
   }
+  return { ...done, results: resultsJson(sent, done) };
+}
+
+/** One result for each operation of the request. */
+export function resultsJson(
+  sent: RequestedTransaction,
+  done: Extract<TransactionAnswer, { readonly ok: true }>,
+): unknown[] {
   const side = done.succeeded ? sent.then : sent.otherwise;
-  const results = oneResultEach(side, done.results).map((result, at) => {
+  return oneResultEach(side, done.results).map((result, at) => {
     const asked = side[at];
     if (result.op !== "putJob" || asked?.op !== "addJob") return resultJson(result);
     if (asked.options === undefined) return { revision: done.revision };
     const id = idOfJob(result.token, asked.options);
     return { revision: done.revision, id, added: result.isAdded };
   });
-  return { ...done, results };
 }
 
 /** The detail if a key of a job has another shard key. It names the queue, because the request has not named that key. */
