@@ -249,6 +249,7 @@ class Trial {
       case "finishJob":
       case "appendStep":
       case "migrateJobs":
+      case "moveJob":
         throw new Error("no case has jobs");
       case "holdDates":
       case "resumeDates":

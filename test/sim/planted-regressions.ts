@@ -161,9 +161,9 @@ export const regressions: readonly Regression[] = [
   },
   {
     name: "a retry overwrites a job with the same id",
-    file: "server/domains/jobs/job-moves.ts",
-    find: "[...conditions, isFree]",
-    replace: "conditions",
+    file: "server/state/jobs/job-moves.ts",
+    find: "(isRetry && jobs.has(queue, job.id))",
+    replace: "false",
     testFile: "test/server/domains/jobs/job-rows.test.ts",
     testName: "a retry does not overwrite a job that gets the same id just before its write",
   },

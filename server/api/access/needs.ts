@@ -281,6 +281,11 @@ const operationNeeds: {
           onRange("write")({ prefix: duePrefix(queue) }),
         ]
       : onJobs({ queue }),
+  // A job that fails goes to the queue of failed jobs, or to any keys below the name of its queue.
+  moveJob: ({ queue, move }) =>
+    ["back", "fail", "expire", "retry"].includes(move.kind)
+      ? onRange("write")({ prefix: `${queue}/` })
+      : onJobs({ queue }),
   cancelJob: onJobs,
   finishJob: onJobs,
   appendStep: onJobs,

@@ -2,6 +2,7 @@
 
 import {
   dueInMsOf,
+  dueKey,
   failedQueue,
   partsOfToken,
   rangesOfLane,
@@ -12,6 +13,7 @@ import {
 import { valueBytesMax } from "../../state/commands/row.ts";
 import {
   operationsMax,
+  transactionOf,
   type TransactionCommand,
   type TransactionOperation,
   type TransactionOperationResult,
@@ -23,7 +25,8 @@ import { recentClocks } from "../../store/job-surroundings.ts";
 import type { JobWrite } from "../../store/jobs.ts";
 import { infoOf, stateInQueue, type JobInfo } from "./job-info.ts";
 import type { StoredJob } from "./job-lookup.ts";
-import { cancellationOf, forgettingOf, remove, retryOf, withdrawalOf } from "./job-moves.ts";
+import { cancellationOf, forgettingOf, hasToken, remove, withdrawalOf } from "./job-moves.ts";
+import { keyedMoveOf, type KeyedJob } from "./keyed-moves.ts";
 import { findFailedJob, findJobsToCancel } from "./named-jobs.ts";
 import type { QueueAccess } from "./queue-access.ts";
 import { local } from "./queue-lanes.ts";
@@ -46,7 +49,7 @@ function runAll(
   parts: readonly TransactionCommand[],
   once: JobWrite,
 ): Written<{ readonly results: readonly TransactionOperationResult[] }> {
-  const nothing = withdrawalOf(queue, "");
+  const nothing = transactionOf([hasToken(queue, "")], remove(dueKey(queue, "")));
   return store.transact(together(parts.length > 0 ? parts : [nothing]), once);
 }
 
@@ -116,9 +119,20 @@ export async function cancelJob(
 
 // ------------------------------------------------------------------ failed jobs
 
-/** The transaction of `retryOf` has at most this number of operations. */
+/** During a hold, a retry has this number of operations. */
 const operationsPerRetry = 4;
 const retriesMax = operationsMax / operationsPerRetry;
+
+function retryOf({ node, queue }: QueueAccess, token: string, job: KeyedJob): TransactionCommand {
+  const asked = {
+    op: "moveJob",
+    queue,
+    token,
+    move: { kind: "retry" },
+    wallMs: job.clocks.wallMs,
+  } as const;
+  return node.replica.hasJobRecords ? transactionOf([], asked) : keyedMoveOf(asked, job);
+}
 
 interface Retrying {
   /** Without an id, the oldest failed jobs are retried. */
@@ -142,7 +156,9 @@ export async function retryJobs(
   if ("ok" in moves) return notApplied(moves);
   const done = await runAll(access, moves.parts, once);
   if (!done.ok) return done;
-  const retried = done.results.filter(({ op }) => op === "delete").length / 2;
+  const retried =
+    done.results.filter((each) => each.op === "moveJob" && each.isMoved).length +
+    done.results.filter(({ op }) => op === "delete").length / 2;
   const more = id === undefined && moves.parts.length > 0;
   return { ok: true, revision: done.revision, retried, more, before: moves.beforeMs };
 }
@@ -154,20 +170,16 @@ async function retryById(access: QueueAccess, id: string, clocks: JobClocks): Pr
   if (!found.ok) return found;
   const job = unheld(found.job, clocks);
   if (job?.place !== "failed") return { parts: [], beforeMs: clocks.logMs };
-  const moved = {
-    token: job.token,
-    state: jobStateIn(job.state.value),
-    found: job.value,
-    clocks,
-  };
-  return { parts: [retryOf(access.queue, moved)], beforeMs: clocks.logMs };
+  const parts = [retryOf(access, job.token, { state: job.state, found: job.value, clocks })];
+  return { parts, beforeMs: clocks.logMs };
 }
 
 async function oldestRetries(
-  { store, node, queue }: QueueAccess,
+  access: QueueAccess,
   clocks: JobClocks,
   givenMs: number | undefined,
 ): Promise<Retries> {
+  const { store, node, queue } = access;
   const failed = failedQueue(queue);
   // After this read, the time of this node is not before any failure that a client has seen.
   const current = await store.get(pausedKey(failed));
@@ -189,8 +201,9 @@ async function oldestRetries(
       if (value.row === null || twin.row !== null) continue;
       bytes += value.row.value.byteLength + row.value.byteLength;
       if (parts.length > 0 && bytes > valueBytesMax) return { parts, beforeMs };
-      const job = { token, state: jobStateIn(row.value), found: value.row, clocks };
-      parts.push(retryOf(queue, job, parts.length));
+      parts.push(
+        retryOf(access, token, { state: row, found: value.row, clocks, ordinal: parts.length }),
+      );
       if (parts.length === retriesMax) return { parts, beforeMs };
     }
     ({ last: after, more } = listed);

@@ -1,7 +1,7 @@
 /**
  * Finishes jobs and takes the next ones, in one log entry.
  *
- *   1. The operation `nextJobs` finishes the jobs and chooses the next ones (`server/state/jobs/next-jobs.ts`).
+ *   1. The operation `nextJobs` finishes the jobs and chooses the next ones (`server/state/jobs/job-moves.ts`).
  *   2. The node reads the taken jobs from its own data. A repeated request gets the stored result, and leaves out the jobs
  *      that have moved since. It names the jobs that have failed with their lease, so that the client can restore them.
  *   3. The node ends the due jobs that have no try left, and adds the occurrences of due schedules. A request for a single
@@ -35,7 +35,7 @@ interface JobExchangePort {
   readonly store: Store;
   readonly node: JobSurroundings;
   /** Ends a job that has no try left, or adds the occurrence of a schedule. */
-  readonly settle: (queue: string, token: string, state: JobState) => Promise<Result<object>>;
+  readonly settle: (queue: string, token: string) => Promise<Result<object>>;
 }
 
 export interface AskedJobs extends Pick<Taking, "leaseMs" | "gone"> {
@@ -147,9 +147,7 @@ export class JobExchange {
     const { store, settle } = this.#port;
     const end = async (token: string): Promise<Result<object>> => {
       const found = await store.get(dueKey(queue, token), local);
-      return found.ok && found.row !== null
-        ? settle(queue, token, jobStateIn(found.row.value))
-        : found;
+      return found.ok && found.row !== null ? settle(queue, token) : found;
     };
     const ended = await Promise.all(tokens.map(end));
     return ended.find((each): each is Failure => !each.ok && each.code !== "conflict") ?? null;

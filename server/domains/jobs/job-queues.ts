@@ -7,8 +7,8 @@
  *              │              ▼
  *              └── given back, or the lease has ended ──► failed, if no try is left
  *
- * A job is two ordinary rows (`commands/job-rows.ts`), and each arrow is one transaction on them (`job-moves.ts`). So
- * the rights on keys are those on jobs. Many jobs can share a transaction: `addAll` adds them, and `job-exchange.ts`
+ * Each arrow is one operation of the state machine (`server/state/jobs/job-moves.ts`). A job has the rights of its key
+ * form (`commands/job-rows.ts`). Many jobs can share a transaction: `addAll` adds them, and `job-exchange.ts`
  * finishes and takes them.
  *
  * A delay, a pause and a lease pass on the clock of the log, which each node knows to some milliseconds. A date and a
@@ -24,34 +24,19 @@
  *   schedules.ts     adds a job for each occurrence of a schedule
  *   step-operations.ts reads the steps of a job, and sends it signals
  *
- * `server/state/jobs/next-jobs.ts` finishes and takes jobs in one entry, `job-groups.ts` beside it lets groups take turns, and `client/jobs/worker.ts` is the worker.
+ * `server/state/jobs/job-table.ts` explains how jobs are stored, and `client/jobs/worker.ts` is the worker.
  */
 
 import { scopedTo } from "../../api/access/key-scope.ts";
 import type { Reach } from "../../api/operations/operation.ts";
 import { transactionAnswer } from "../../replica/requests/command-answers.ts";
+import { isInJobGroupLane, scheduleLane } from "../../state/commands/job-rows.ts";
 import {
-  dueKey,
-  isInJobGroupLane,
-  jobToken,
-  neverMs,
-  partsOfToken,
-  priorityOf,
-  scheduleLane,
-  tokenAt,
-  valueKeyOfJob,
-  wallLane,
-  type JobState,
-} from "../../state/commands/job-rows.ts";
-import type { TransactionCommand } from "../../state/commands/transaction.ts";
-import { isLeased } from "../../state/jobs/taken-jobs.ts";
-import {
-  isUsedUp,
-  jobStateIn,
-  suspectState,
-  triedState,
-  untriedState,
-} from "../../state/jobs/job-state.ts";
+  transactionOf,
+  type JobMove,
+  type MoveJobOperation,
+  type TransactionCommand,
+} from "../../state/commands/transaction.ts";
 import { failedOperationIn } from "../../store/failure-reason.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { clocksOf, recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";
@@ -68,32 +53,11 @@ import { firstTokenOf, jobIdsOf, putJobInOrder } from "../../api/operations/new-
 import type { Store } from "../../store/store.ts";
 import { addedAnswer } from "./added-jobs.ts";
 import { JobExchange, type AskedJobs, type Exchanged } from "./job-exchange.ts";
-import { finishOf, lastMoveOf, moveOf, tokenInResults, withdrawalOf } from "./job-moves.ts";
-import { dueMsOf, JobSearch, type Waiting } from "./job-search.ts";
+import { finishOf, tokenInResults, withdrawalOf } from "./job-moves.ts";
+import { JobSearch, type Waiting } from "./job-search.ts";
+import { readKeyedMove, timeBeforeAll } from "./keyed-moves.ts";
+import type { QueueAccess } from "./queue-access.ts";
 import { addOccurrence } from "./schedules.ts";
-
-interface GivingBack {
-  readonly delayMs: number | undefined;
-  /** False if the taker has not begun the job, or postpones it. Default: true. */
-  readonly wasTried?: boolean;
-  /** Keeps the sign that the last lease of the job has run out. */
-  readonly isSuspect?: boolean;
-  /** The job fails for good, even if it has tries left. */
-  readonly isFinal?: boolean;
-  readonly error?: string | undefined;
-  readonly errorDetail?: string | undefined;
-  readonly once: JobWrite;
-}
-
-interface Suspending {
-  readonly atMs: number | undefined;
-  readonly wakeAt: number | undefined;
-  readonly waitsFor: readonly string[] | undefined;
-  readonly once: JobWrite;
-}
-
-/** The pause of a job that never fails for good. */
-const pauseMsDefault = 60_000;
 
 const waitsInGroup: Failure = {
   ...lostJob,
@@ -125,10 +89,10 @@ export class JobQueues {
     this.exchange = new JobExchange({
       store,
       node,
-      settle: (queue, token, state) =>
+      settle: (queue, token) =>
         token.startsWith(scheduleLane)
           ? addOccurrence({ store, node, queue }, token)
-          : this.#failOrPostpone(queue, token, state),
+          : this.#failOrPostpone(queue, token),
     });
   }
 
@@ -228,117 +192,72 @@ export class JobQueues {
     if (job === undefined) return null;
     if (!gone.aborted) return { ok: true, job };
     // The client does not learn that it has the job, so the job is the first again.
-    const { token, isSuspect = false } = job;
-    await this.giveBack(queue, token, { delayMs: undefined, wasTried: false, isSuspect, once: {} });
+    await this.move(queue, job.token, { kind: "untried", isSuspect: job.isSuspect }, {});
     return null;
-  }
-
-  /** The token of the same job, due after `ms`. It differs from `token`. */
-  #tokenAfter(token: string, ms: number): string {
-    const at = this.#logMs + ms;
-    return tokenAt(token, at === partsOfToken(token)?.dueMs ? at + 1 : at);
   }
 
   // ------------------------------------------------------------------ what a taker does with its job
 
-  /** Gives the lease its whole time again. The job gets another token. */
-  async renew(queue: string, token: string, leaseMs: number, once: JobWrite): Promise<MovedAnswer> {
-    const state = await this.#stateOf(queue, token);
-    if ("ok" in state) return state;
-    const to = this.#tokenAfter(token, leaseMs);
-    return this.#moved(queue, moveOf(queue, { from: token, to, state }), once);
+  /** Moves the job that has this token. It gets another one. */
+  async move(queue: string, token: string, move: JobMove, once: JobWrite): Promise<MovedAnswer> {
+    // A move would take the job out of the order of its group.
+    if (isInJobGroupLane(token)) return waitsInGroup;
+    const operation = this.#operationOf(queue, token, move);
+    const transaction = this.#node.replica.hasJobRecords
+      ? transactionOf([], operation)
+      : await readKeyedMove(this.#accessTo(queue), operation);
+    return "ok" in transaction ? transaction : this.#moved(queue, transaction, once);
   }
 
-  /** Gives the job to another taker, after a pause. Without `delayMs` the job says how long. */
-  async giveBack(
-    queue: string,
-    token: string,
-    {
-      delayMs,
-      wasTried = true,
-      isSuspect = false,
-      isFinal = false,
-      error,
-      errorDetail,
-      once,
-    }: GivingBack,
-  ): Promise<MovedAnswer> {
-    const stored = await this.#stateOf(queue, token);
-    if ("ok" in stored) return stored;
-    const state = error === undefined ? stored : { ...stored, error, errorDetail };
-    const move = (to: string, next: JobState): Promise<MovedAnswer> => {
-      const marked: JobState = isSuspect ? suspectState(next, wasTried) : next;
-      return this.#moved(queue, moveOf(queue, { from: token, to, state: marked }), once);
-    };
-    if (!wasTried) {
-      const to = delayMs ? this.#tokenAfter(token, delayMs) : await this.#firstToken(queue, token);
-      return typeof to === "string" ? move(to, untriedState(state)) : to;
-    }
-    if (isFinal || isUsedUp(state))
-      return this.#fail(queue, token, isSuspect ? state : triedState(state), once);
-    const pauseMs = delayMs ?? state.retryMs?.[state.attempt - 1] ?? pauseMsDefault;
-    return move(this.#tokenAfter(token, pauseMs), triedState(state));
+  #operationOf(queue: string, token: string, move: JobMove): MoveJobOperation {
+    return { op: "moveJob", queue, token, move, wallMs: clocksOf(this.#node).wallMs };
   }
 
-  /** Gives the job back with its attempt. It is due at `atMs` on the wall clock, or once it has `wakeAt` records of steps. */
-  async suspend(
-    queue: string,
-    token: string,
-    { atMs = neverMs, wakeAt, waitsFor = [], once }: Suspending,
-  ): Promise<MovedAnswer> {
-    const stored = await this.#stateOf(queue, token);
-    if ("ok" in stored) return stored;
-    const { id = "", lane = "" } = partsOfToken(token) ?? {};
-    const to = jobToken(atMs, id, wallLane(priorityOf(lane)));
-    const suspension = { wakeAt, waitsFor, sinceMs: clocksOf(this.#node).wallMs };
-    const state = { ...untriedState(stored), suspension };
-    return this.#moved(queue, moveOf(queue, { from: token, to, state }), once);
+  #accessTo(queue: string): QueueAccess {
+    return { store: this.#store, node: this.#node, queue };
   }
 
-  /**
-   * Gives back jobs that their taker has not begun. They are due first, in the order of the list, and their tries do not
-   * count. Each job has a transaction of its own, because this is rare.
-   */
+  /** Gives back jobs that their taker has not begun. They are due first, in the order of the list, and their tries do not count. */
   async giveAllBack(
     queue: string,
     tokens: readonly string[],
     once: JobWrite,
   ): Promise<Result<{ readonly givenBack: boolean[] }>> {
     if (tokens.some(isInJobGroupLane)) return { ...waitsInGroup, field: "tokens" };
-    const firstMs = await this.#firstMs(queue, tokens);
-    if (typeof firstMs !== "number") return firstMs;
-    const giveBack = async (from: string, at: number): Promise<MovedAnswer> => {
-      const state = await this.#stateOf(queue, from);
-      if ("ok" in state) return state;
-      const move = {
-        from,
-        to: tokenAt(from, firstMs - tokens.length + at),
-        state: untriedState(state),
-      };
-      return this.#moved(queue, moveOf(queue, move), scopedTo(`job ${at}`, once));
+    const moves = tokens.map((token) => this.#operationOf(queue, token, { kind: "untried" }));
+    if (!this.#node.replica.hasJobRecords) return this.#giveKeysBack(queue, moves, once);
+    // Each job goes before all others, so the last one moves first.
+    const then = moves.toReversed();
+    const done = await this.#store.transact(
+      { op: "transaction", conditions: [], then, otherwise: [] },
+      once,
+    );
+    if (!done.ok) return done;
+    const givenBack = done.results.map((each) => each.op === "moveJob" && each.isMoved);
+    return { ok: true, givenBack: givenBack.toReversed() };
+  }
+
+  /** During a hold, each job has a transaction of its own. */
+  async #giveKeysBack(
+    queue: string,
+    moves: readonly MoveJobOperation[],
+    once: JobWrite,
+  ): Promise<Result<{ readonly givenBack: boolean[] }>> {
+    const access = this.#accessTo(queue);
+    const lastMs = await timeBeforeAll(
+      access,
+      moves.map(({ token }) => token),
+    );
+    if (typeof lastMs !== "number") return lastMs;
+    const giveBack = async (move: MoveJobOperation, at: number): Promise<MovedAnswer> => {
+      const keyed = await readKeyedMove(access, move, lastMs - moves.length + 1 + at);
+      return "ok" in keyed ? keyed : this.#moved(queue, keyed, scopedTo(`job ${at}`, once));
     };
-    const answers = await Promise.all(tokens.map(giveBack));
+    const answers = await Promise.all(moves.map(giveBack));
     const failure = answers.find((answer): answer is Failure => !answer.ok && answer !== lostJob);
     if (failure === undefined) return { ok: true, givenBack: answers.map(({ ok }) => ok) };
     const mayHaveMoved = answers.some((answer) => answer.ok || answer.outcome === "unknown");
     return mayHaveMoved ? { ...failure, outcome: "unknown" } : failure;
-  }
-
-  /** The token of the same job, due before all others. */
-  async #firstToken(queue: string, token: string): Promise<string | Failure> {
-    const firstMs = await this.#firstMs(queue, [token]);
-    return typeof firstMs === "number" ? tokenAt(token, firstMs - 1) : firstMs;
-  }
-
-  /** A job that is due before this time is due now, and before all others in the lanes of `tokens`. A job was the first when it was taken. */
-  async #firstMs(queue: string, tokens: readonly string[]): Promise<number | Failure> {
-    const times: number[] = [];
-    for (const lane of new Set(tokens.map((token) => partsOfToken(token)?.lane ?? ""))) {
-      const listed = await this.#store.list({ prefix: dueKey(queue, lane), limit: 1 });
-      if (!listed.ok) return notApplied(listed);
-      times.push(...listed.rows.map(({ key }) => dueMsOf(queue, key, clocksOf(this.#node))));
-    }
-    return Math.min(this.#logMs, ...times);
   }
 
   /** Deletes the job. Without a taker, this cancels it. */
@@ -347,36 +266,11 @@ export class JobQueues {
     return this.#moved(queue, end(queue, token), once);
   }
 
-  /**
-   * If no job has this token, the transaction says so. A repeated request must get as far as that, because its first
-   * try may have moved the job.
-   */
-  async #stateOf(queue: string, token: string): Promise<JobState | Failure> {
-    // A move would take the job out of the order of its group.
-    if (isInJobGroupLane(token)) return waitsInGroup;
-    const clocks = await recentClocks(this.#store, this.#node);
-    if ("ok" in clocks) return clocks;
-    const answer = await this.#store.get(dueKey(queue, token));
-    if (!answer.ok) return notApplied(answer);
-    if (answer.row === null) return { attempt: 0 };
-    const state = jobStateIn(answer.row.value);
-    return state.isTaken && !isLeased(answer.row.value) ? { ...state, isGivenBack: true } : state;
-  }
-
-  async #fail(queue: string, token: string, state: JobState, once: JobWrite): Promise<MovedAnswer> {
-    const value = await this.#store.get(valueKeyOfJob(queue, token));
-    if (!value.ok) return notApplied(value);
-    const about = { token, state, found: value.row, clocks: clocksOf(this.#node) };
-    return this.#moved(queue, lastMoveOf(queue, about), once);
-  }
-
   /** A job that fails into several keys needs space. Without it the job waits, so that it holds up no other job. */
-  async #failOrPostpone(queue: string, token: string, state: JobState): Promise<MovedAnswer> {
-    const failed = await this.#fail(queue, token, state, {});
+  async #failOrPostpone(queue: string, token: string): Promise<MovedAnswer> {
+    const failed = await this.move(queue, token, { kind: "expire" }, {});
     if (failed.ok || failed.code !== "no_space") return failed;
-    const to = this.#tokenAfter(token, pauseMsDefault);
-    const move = { from: token, to, state: { ...state, isGivenBack: true } } as const;
-    return this.#moved(queue, moveOf(queue, move), {});
+    return this.move(queue, token, { kind: "postpone" }, {});
   }
 
   async #moved(
@@ -388,7 +282,9 @@ export class JobQueues {
     // The caller has sent no transaction, so the error names no operation.
     if (!answer.ok) return failedOperationIn(answer)?.cause ?? answer;
     const [first] = answer.results;
-    if (!answer.succeeded || (first?.op === "delete" && first.deleted === 0)) return lostJob;
+    const isLost =
+      first?.op === "moveJob" ? !first.isMoved : first?.op === "delete" && first.deleted === 0;
+    if (!answer.succeeded || isLost) return lostJob;
     return { ok: true, token: tokenInResults(queue, answer.results), revision: answer.revision };
   }
 }

@@ -2,7 +2,7 @@
  * Schedules. A schedule has the two rows of a job, in a lane of its own, and is due at the wall time of its next occurrence.
  * So it needs no timer: takers wait for it as they wait for a job.
  *
- *   1. A step reports the due schedule, and leaves it unchanged (`state/jobs/next-jobs.ts`).
+ *   1. A step reports the due schedule, and leaves it unchanged (`state/jobs/job-moves.ts`).
  *   2. The node that serves the taker asks the calendar for the following occurrence.
  *   3. One transaction adds the job and moves the schedule. It requires that the schedule is unchanged. So of all nodes that
  *      try, one succeeds. If a node fails before that, the next step reports the schedule again.

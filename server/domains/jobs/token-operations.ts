@@ -70,7 +70,8 @@ export const renewJob = operation({
   body: { component: "Renew", fields: { ttl: jobLease }, isOptional: true },
   answer: writtenKind("The new token.", movedJob),
   errors: lost,
-  run: (_, { queue, token, ttl }, call) => jobsOf(call).renew(queue, token, ttl, call.once),
+  run: (_, { queue, token, ttl }, call) =>
+    jobsOf(call).move(queue, token, { kind: "renew", ms: ttl }, call.once),
   command: {
     name: "job renew",
     help: "Keep a job for longer; it gets a new token",
@@ -116,7 +117,7 @@ export const suspendJob = operation({
   run: async (_, { queue, token, at, wakeAt, waitsFor }, call) =>
     (at ?? wakeAt) === undefined
       ? badRequest("the job would never be due; give `at` or `wakeAt`", "at")
-      : jobsOf(call).suspend(queue, token, { atMs: at, wakeAt, waitsFor, once: call.once }),
+      : jobsOf(call).move(queue, token, { kind: "suspend", ms: at, wakeAt, waitsFor }, call.once),
 });
 
 export const giveJobBack = operation({
@@ -158,15 +159,9 @@ export const giveJobBack = operation({
         "`retry` is false, so the job is not tried again; leave out `delay` and `tried`",
         "retry",
       );
-    return jobsOf(call).giveBack(queue, token, {
-      delayMs: delay,
-      wasTried: tried ?? true,
-      isSuspect: suspect === true,
-      isFinal: retry === false,
-      error,
-      errorDetail,
-      once: call.once,
-    });
+    const kind = tried === false ? "untried" : retry === false ? "fail" : "back";
+    const move = { kind, ms: delay, isSuspect: suspect === true, error, errorDetail } as const;
+    return jobsOf(call).move(queue, token, move, call.once);
   },
 });
 

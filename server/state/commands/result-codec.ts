@@ -69,6 +69,7 @@ const operationCodes = [
   "nextJobs",
   "putJob",
   "finishJob",
+  "moveJob",
 ] as const;
 const failureCodes = ["conflict", "too_large", "not_found"] as const;
 
@@ -174,7 +175,7 @@ function resultBytes(result: CommandResult): number {
     if (one.op === "append") bytes += one.value.byteLength;
     if (one.op === "nextJobs")
       bytes += one.finished.length + jobTokensBytes(one.taken) + jobTokensBytes(one.usedUp);
-    if (one.op === "putJob") bytes += jobTokensBytes([one.token]);
+    if (one.op === "putJob" || one.op === "moveJob") bytes += jobTokensBytes([one.token ?? ""]);
     if (one.op === "range") for (const row of one.rows) bytes += rowBytes(row);
     if (one.op === "get" || one.op === "getdel" || one.op === "touch")
       bytes += one.row === null ? 0 : rowBytes(one.row);
@@ -243,6 +244,9 @@ function writeResult(writer: Writer, result: TransactionOperationResult): void {
       return;
     case "putJob":
       writer.text(result.token).boolean(result.isAdded);
+      return;
+    case "moveJob":
+      writer.boolean(result.isMoved).textOrNil(result.token);
       return;
     case "finishJob":
       return;
@@ -388,6 +392,8 @@ function readResult(reader: Reader): TransactionOperationResult | null {
     }
     case "putJob":
       return { op, token: readJobToken(reader), isAdded: reader.boolean() };
+    case "moveJob":
+      return { op, isMoved: reader.boolean(), token: reader.textOrNil(keyBytesMax) };
     case "finishJob":
       return { op };
     default:

@@ -11,7 +11,8 @@ import { unreachable } from "../../base/assert.ts";
 import { ttlMsMax } from "./command.ts";
 import { dateMsMax, dateMsMin, type NewDeadline } from "./dates.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax, type Row } from "./row.ts";
-import { partsOfToken } from "./job-rows.ts";
+import { neverMs, partsOfToken } from "./job-rows.ts";
+import { moveBytes, readMove, writeMove } from "./move-codec.ts";
 import { bytesPerUnit, fieldBytes, isKey, Writer, type Reader } from "./msgpack.ts";
 import type { KeyRange } from "./key-range.ts";
 import {
@@ -73,6 +74,7 @@ const operationCodes = [
   "putJobInOrder",
   "appendStep",
   "migrateJobs",
+  "moveJob",
 ] as const;
 
 // ------------------------------------------------------------------ writing
@@ -129,6 +131,7 @@ function jobOperationBytes(operation: Extract<TransactionOperation, { queue: str
   if (operation.op === "nextJobs") return bytes + jobTokensBytes(operation.finish);
   const named = bytes + jobTokensBytes([operation.token]);
   if (operation.op === "cancelJob") return named;
+  if (operation.op === "moveJob") return named + moveBytes(operation.move);
   if (operation.op === "appendStep") return named + operation.line.byteLength;
   if (operation.op === "putJob") return named + operation.state.byteLength + placingBytes;
   const { value, contentType } = operation.result ?? {};
@@ -251,6 +254,10 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
       if (result !== null) writer.bytes(result.value).textOrNil(result.contentType);
       return;
     }
+    case "moveJob":
+      writeMove(writer.text(operation.queue).text(operation.token), operation.move);
+      writer.count(operation.wallMs);
+      return;
     case "appendStep":
       writer.text(operation.queue).text(operation.token);
       writer.boolean(operation.isSignal).bytes(operation.line);
@@ -472,6 +479,10 @@ function readOperation(reader: Reader): TransactionOperation | null {
     case "finishJob": {
       const [queue, token] = [readKey(reader), readJobToken(reader)];
       return { op, queue, token, result: reader.boolean() ? readContent(reader) : null };
+    }
+    case "moveJob": {
+      const [queue, token, move] = [readKey(reader), readJobToken(reader), readMove(reader)];
+      return move && { op, queue, token, move, wallMs: reader.count(neverMs) };
     }
     case "appendStep": {
       const [queue, token] = [readKey(reader), readJobToken(reader)];

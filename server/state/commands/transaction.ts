@@ -109,6 +109,42 @@ export interface CancelJobOperation {
   readonly token: string;
 }
 
+/** `jobs/job-moves.ts` explains each kind. The position of a kind is its code, so a new one comes last. */
+export const moveKinds = [
+  "",
+  "renew",
+  "back",
+  "untried",
+  "suspend",
+  "fail",
+  "expire",
+  "postpone",
+  "retry",
+] as const;
+
+export interface JobMove {
+  readonly kind: Exclude<(typeof moveKinds)[number], "">;
+  /** The lease or the delay. For a suspension, the date at which the job is due. */
+  readonly ms?: number | undefined;
+  /** The next taker gets the job as if its lease had run out. */
+  readonly isSuspect?: boolean | undefined;
+  readonly error?: string | undefined;
+  readonly errorDetail?: string | undefined;
+  readonly wakeAt?: number | undefined;
+  readonly waitsFor?: readonly string[] | undefined;
+}
+
+/** Moves the job with this token, if there is one. It cannot fail. */
+export interface MoveJobOperation {
+  readonly op: "moveJob";
+  readonly queue: string;
+  /** For a retry, the token in the queue of failed jobs. */
+  readonly token: string;
+  readonly move: JobMove;
+  /** The time of day, as the node that has got the request knows it. */
+  readonly wallMs: number;
+}
+
 /**
  * Appends a record to the steps of a job (`jobs/step-records.ts`). It fails if no taken job has the token, or if the job has a record
  * in the same place. The result is the result of a put.
@@ -213,6 +249,7 @@ export type JobOperation =
   | PutJobOperation
   | CancelJobOperation
   | FinishJobOperation
+  | MoveJobOperation
   /** A slice of `jobs/job-migration.ts`, with the result of a delete. */
   | { readonly op: "migrateJobs" };
 
@@ -277,7 +314,9 @@ export type TransactionOperationResult =
   | NextJobsResult
   /** A repeated request makes another token, so the result has the token of the first try. */
   | { readonly op: "putJob"; readonly token: string; readonly isAdded: boolean }
-  | { readonly op: "finishJob" };
+  | { readonly op: "finishJob" }
+  /** `token` is null if the job was not found, or has failed. */
+  | { readonly op: "moveJob"; readonly isMoved: boolean; readonly token: string | null };
 
 export interface TransactionCommandResult {
   readonly op: "transaction";

@@ -7,6 +7,17 @@
  * | `nextJobs` | due | taken. It first finishes other jobs |
  * | `finishJob` | taken | gone. Its id and its result may be kept |
  * | `cancelJob` | any place | gone |
+ * | `moveJob`: `renew` | taken | taken, with a new lease |
+ * | `back` | taken | due after a pause. Without a try left, as `fail` |
+ * | `untried` | taken | due first, or after a delay, with its attempt |
+ * | `suspend` | taken | due at a date or with further records of steps, with its attempt |
+ * | `fail` | taken | the queue of failed jobs, or its `keysIfFailed` |
+ * | `expire` | due, after its last lease | as `fail` |
+ * | `postpone` | due, and without the space to fail | due after a pause |
+ * | `retry` | failed | the end of its lane or its group, with all its tries |
+ *
+ * Three moves follow from other changes: the release from a group (`job-groups.ts`), the wake of a suspended job (`step-upkeep.ts`),
+ * and the release of a dormant schedule (`dormant-schedules.ts`).
  *
  * An id is taken while its job is in the queue or in the queue of failed jobs, and while the job is remembered after its end.
  */
@@ -17,6 +28,14 @@ import { rejected, type Failed } from "../commands/failed.ts";
 import {
   failedQueue,
   isInJobGroupLane,
+  isOfQueue,
+  jobStateBytes,
+  neverMs,
+  retryMsDefault,
+  wallLane,
+  type JobClocks,
+  type JobState,
+  type TokenParts,
   isWallLane,
   jobDoneKey,
   jobResultKey,
@@ -31,7 +50,9 @@ import {
   exchangeJobsMax,
   type CancelJobOperation,
   type FinishJobOperation,
+  type JobMove,
   type JobOperation,
+  type MoveJobOperation,
   type NextJobsOperation,
   type NextJobsResult,
   type PutJobOperation,
@@ -39,15 +60,24 @@ import {
 } from "../commands/transaction.ts";
 import type { Rows } from "../rows/rows.ts";
 import { chooseJobs } from "./due-jobs.ts";
-import { tokenAfterRelease } from "./job-groups.ts";
-import { movedJob, newJob, type Job } from "./job-record.ts";
-import { isSuspect, isUsedUp, keptMsOf, takenForms } from "./job-state.ts";
+import { laneOfJobGroup, tokenAfterRelease } from "./job-groups.ts";
+import { movedJob, newJob, type Job, type QueuedJob } from "./job-record.ts";
+import {
+  isSuspect,
+  isUsedUp,
+  jobStateIn,
+  keptMsOf,
+  suspectState,
+  takenForms,
+  triedState,
+  untriedState,
+} from "./job-state.ts";
 import type { Jobs } from "./job-table.ts";
 import { deferReport } from "./late-ends.ts";
 import { idToAdd } from "./reused-ids.ts";
 import { removePages } from "./step-pages.ts";
 import { endWithResult, reportToParent } from "./step-records.ts";
-import { revokeEndedLeases } from "./taken-jobs.ts";
+import { isLeased, revokeEndedLeases } from "./taken-jobs.ts";
 
 /** What an operation on jobs reads and changes. Successive operations on jobs in a transaction get the same object. */
 export interface JobScope {
@@ -71,6 +101,8 @@ export function runJobOperation(
       return finishJob(scope, operation) ? { op } : rejected("jobLost", null);
     case "cancelJob":
       return { op: "delete", deleted: cancelJob(scope, operation) ? 1 : 0 };
+    case "moveJob":
+      return moveJob(scope, operation);
     case "migrateJobs":
       jobsIn(scope.rows).migrate();
       return { op: "delete", deleted: 0 };
@@ -196,4 +228,169 @@ function takenJob(job: Job, dueMs: number, revision: Index): Job {
   const { state, stateBytes } = takenForms(job.state);
   const token = jobToken(dueMs, job.id, lane);
   return movedJob(job, { token, lane, dueMs, ordinal: 0, stateBytes, state }, revision);
+}
+
+// ------------------------------------------------------------------ moveJob
+
+/** The pause of a job that never fails for good. */
+const pauseMsDefault = 60_000;
+
+/** `first` is before all jobs of the lane, and `last` after all that are due. */
+interface Placing {
+  readonly lane: string;
+  readonly dueMs: number | "first" | "last";
+  readonly state: JobState;
+}
+
+/** A place in a queue, or the keys that get the value of a failed job. */
+export type Destination =
+  | (Placing & { readonly queue: string })
+  | { readonly keys: readonly string[]; readonly state: JobState };
+
+type MovingJob = Pick<TokenParts, "lane" | "dueMs"> & Pick<Job, "stateBytes">;
+
+/** Where a move takes a job. During a hold, the node asks this, and writes the keys itself (`server/domains/jobs/keyed-moves.ts`). */
+export function destinationOf(
+  job: MovingJob,
+  { queue, move }: Pick<MoveJobOperation, "queue" | "move">,
+  clocks: JobClocks,
+): Destination {
+  const { kind, ms, wakeAt, waitsFor = [] } = move;
+  const [state, priority] = [stateToMove(job, move), priorityOf(job.lane)];
+  const lane = logLane(priority);
+  const after = (delayMs: number, next: JobState): Destination => {
+    const dueMs = Math.min(neverMs, clocks.logMs + delayMs);
+    // The token must change.
+    return {
+      queue,
+      lane,
+      dueMs: dueMs === job.dueMs && dueMs < neverMs ? dueMs + 1 : dueMs,
+      state: next,
+    };
+  };
+  const marked = (next: JobState): JobState =>
+    move.isSuspect === true ? suspectState(next, kind !== "untried") : next;
+  const failing = { queue, priority, clocks };
+  switch (kind) {
+    case "renew":
+      return after(ms ?? 0, state);
+    case "untried":
+      if (ms) return after(ms, marked(untriedState(state)));
+      return { queue, lane, dueMs: "first", state: marked(untriedState(state)) };
+    case "back":
+    case "fail":
+      if (kind === "fail" || isUsedUp(state))
+        return failureOf(move.isSuspect === true ? state : triedState(state), failing);
+      return after(
+        ms ?? state.retryMs?.[state.attempt - 1] ?? pauseMsDefault,
+        marked(triedState(state)),
+      );
+    case "expire":
+      return failureOf(state, failing);
+    case "postpone":
+      return after(pauseMsDefault, { ...state, isGivenBack: true });
+    case "suspend": {
+      const suspension = { wakeAt, waitsFor, sinceMs: clocks.wallMs };
+      const waiting = { ...untriedState(state), suspension };
+      return { queue, lane: wallLane(priority), dueMs: ms ?? neverMs, state: waiting };
+    }
+    case "retry":
+      return { queue, ...retryOf(state) };
+    default:
+      return unreachable(kind);
+  }
+}
+
+/** `jobStateIn` leaves out `isGivenBack`, which only a take may drop. */
+function stateToMove({ stateBytes }: MovingJob, { kind, error, errorDetail }: JobMove): JobState {
+  const read = jobStateIn(stateBytes);
+  const isGivenBack =
+    read.isTaken && kind !== "expire" && kind !== "retry" && !isLeased(stateBytes);
+  const state = isGivenBack ? { ...read, isGivenBack } : read;
+  return error === undefined ? state : { ...state, error, errorDetail };
+}
+
+/** Jobs in the queue of failed jobs have no limit of tries. */
+function failureOf(
+  { attempt: attempts, isTaken, retryMs, keysIfFailed = [], ...kept }: JobState,
+  { queue, priority, clocks }: { queue: string; priority: number; clocks: JobClocks },
+): Destination {
+  const failure = {
+    attempts,
+    atMs: clocks.wallMs,
+    hasLeaseEnded: isTaken === true,
+    priority,
+    retryMs,
+  };
+  const state = { attempt: 0, ...kept, lostLeases: undefined, parent: undefined, failure };
+  // An import writes the state as a key, so it may name any key.
+  const keys = keysIfFailed.filter((key) => isOfQueue(queue, key));
+  if (keys.length > 0) return { keys, state };
+  return { queue: failedQueue(queue), lane: "", dueMs: clocks.logMs, state };
+}
+
+function retryOf(failed: JobState): Placing {
+  const { priority = 0, retryMs = retryMsDefault } = failed.failure ?? {};
+  const state = {
+    ...failed,
+    attempt: 0,
+    isTaken: undefined,
+    lostLeases: undefined,
+    clearedLeases: failed.clearedLeases && 0,
+    retryMs,
+    failure: undefined,
+  };
+  const lane = state.group === undefined ? logLane(priority) : laneOfJobGroup(state.group);
+  return { lane, dueMs: "last", state };
+}
+
+function moveJob(scope: JobScope, operation: MoveJobOperation): TransactionOperationResult {
+  const [{ rows, revision }, { op, queue, token, move, wallMs }] = [scope, operation];
+  const [jobs, isRetry] = [jobsIn(rows), move.kind === "retry"];
+  const job = jobs.withToken(isRetry ? failedQueue(queue) : queue, token);
+  if (job === null || (isRetry && jobs.has(queue, job.id)))
+    return { op, isMoved: false, token: null };
+  const to = destinationOf(job, operation, { logMs: rows.timeMs, wallMs });
+  const hasFailed = "keys" in to || to.queue !== queue;
+  if (hasFailed) rows.jobEnded?.(queue, "failed");
+  if ("keys" in to) {
+    failIntoKeys(scope, job, to);
+    return { op, isMoved: true, token: null };
+  }
+  const place = placeOf(rows, job.id, to);
+  const stored = { token: tokenOf(place), stateBytes: jobStateBytes(to.state) };
+  if (to.queue === job.queue) {
+    const state = jobStateIn(stored.stateBytes);
+    jobs.change(job, movedJob(job, { ...place, ...stored, state }, revision));
+  } else {
+    const content = { value: jobs.valueOf(job), contentType: job.contentType };
+    jobs.change(job, null);
+    jobs.change(jobs.find(to.queue, job.id), newJob(place, stored, content, revision));
+  }
+  return { op, isMoved: true, token: hasFailed ? null : stored.token };
+}
+
+function placeOf(rows: Rows, id: string, to: Placing & { readonly queue: string }): QueuedJob {
+  const [jobs, { queue, lane }, nowMs] = [jobsIn(rows), to, rows.timeMs];
+  if (to.dueMs === "last") {
+    const ordinal = jobs.nextOrdinal({ queue, lane, dueMs: nowMs, id });
+    return { queue, lane, dueMs: nowMs, ordinal, id };
+  }
+  if (to.dueMs !== "first") return { queue, lane, dueMs: to.dueMs, ordinal: 0, id };
+  const [first = ""] = jobs.first(queue, { start: lane, end: `${lane}:` }, 1);
+  const firstMs = Math.min(nowMs, partsOfToken(first)?.dueMs ?? nowMs);
+  return { queue, lane, dueMs: Math.max(0, firstMs - 1), ordinal: 0, id };
+}
+
+function failIntoKeys(
+  { rows, revision }: JobScope,
+  job: Job,
+  { keys, state }: Extract<Destination, { readonly keys: unknown }>,
+): void {
+  const [value, keptMs] = [jobsIn(rows).valueOf(job), keptMsOf(state)];
+  jobsIn(rows).change(job, null);
+  for (const key of keys) rows.put({ key, value, contentType: job.contentType }, revision);
+  if (keptMs === 0) return;
+  const done = { key: jobDoneKey(job.queue, job.id), value: jobStateBytes(state) };
+  rows.put({ ...done, contentType: "application/json", expiresMs: rows.timeMs + keptMs }, revision);
 }

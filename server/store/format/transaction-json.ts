@@ -292,6 +292,7 @@ export function resultJson(result: TransactionOperationResult): unknown {
     case "join":
     case "leave":
     case "nextJobs":
+    case "moveJob":
       return { ...result, op: undefined };
     case "putJob":
       return { added: result.isAdded };

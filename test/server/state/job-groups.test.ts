@@ -6,7 +6,7 @@ import { MapRequests } from "../../../lab/state/map-requests.ts";
 import { MapRows } from "../../../lab/state/map-rows.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import { must } from "../../../server/base/assert.ts";
-import * as moves from "../../../server/domains/jobs/job-moves.ts";
+import * as moves from "./key-moves.ts";
 import type { Index } from "../../../server/raft/entry.ts";
 import type { Command } from "../../../server/state/commands/command.ts";
 import {

@@ -19,7 +19,7 @@ import {
   type TransactionOperation,
 } from "../../../../../server/state/commands/transaction.ts";
 import { dueKey, jobToken, rowsOfJob } from "../../../../../server/state/commands/job-rows.ts";
-import { finishOf, lastMoveOf, moveOf } from "../../../../../server/domains/jobs/job-moves.ts";
+import { finishOf, lastMoveOf, moveOf } from "../../../state/key-moves.ts";
 import { isActive, knownFeatures } from "../../../../../server/state/features/known-features.ts";
 import type { FileSyncs } from "../../../../../storage/state/checkpoint.ts";
 import type { KeyValueStore } from "../../../../../storage/state/key-value-store.ts";
