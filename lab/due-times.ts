@@ -3,6 +3,7 @@
 import { placeOfIndexKey } from "../client/objects/call-rows.ts";
 import { leadMsOf, nowMsOf } from "../node/service/runner/runner-shard.ts";
 import { JobGate, pausedKey, queueOfGateRow } from "../server/state/jobs/job-gate.ts";
+import { jobInRecord, recordPrefix } from "../server/state/jobs/job-record.ts";
 import { jobStateIn } from "../server/state/jobs/job-state.ts";
 import { isDate, msSince } from "../server/state/commands/dates.ts";
 import { dueInMsOf, isInJobGroupLane, jobOfKey } from "../server/state/commands/job-rows.ts";
@@ -22,6 +23,9 @@ interface Clocks {
   readonly wallMs: number;
   readonly logTimeMs: number;
 }
+
+const queueOfRecord = (key: string): string =>
+  key.slice(recordPrefix.length, key.lastIndexOf("\0"));
 
 export function* dueTimesIn(rows: Iterable<Row>, clocks: Clocks): Generator<DueTime> {
   const jobClocks = { logMs: clocks.logTimeMs, wallMs: clocks.wallMs };
@@ -43,9 +47,13 @@ export function* dueTimesIn(rows: Iterable<Row>, clocks: Clocks): Generator<DueT
     // The index key does not say whether the call is a date.
     if (call?.type === "alarm" && leadMsOf(clocks) > 0)
       yield { inMs: call.at - clocks.wallMs, of: "call" };
-    const job = jobOfKey(key);
+    const record = key.startsWith(recordPrefix) ? jobInRecord(queueOfRecord(key), row) : null;
+    const job = record ?? jobOfKey(key);
     if (job !== null && !isInJobGroupLane(job.lane))
-      yield { inMs: dueInMsOf(job, jobClocks), of: jobStateIn(value).isTaken ? "takenJob" : "job" };
+      yield {
+        inMs: dueInMsOf(job, jobClocks),
+        of: (record?.state ?? jobStateIn(value)).isTaken ? "takenJob" : "job",
+      };
     const queue = queueOfGateRow(key);
     if (queue === null || key === pausedKey(queue)) continue;
     gateRows.set(key, row);

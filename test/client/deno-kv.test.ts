@@ -10,6 +10,7 @@ import { decodeV8 } from "../../client/v8/reader.ts";
 import { encodeV8 } from "../../client/v8/writer.ts";
 import { until } from "../e2e/wait.ts";
 import type { TestStore } from "../server/test-store.ts";
+import { inKeyForm } from "../server/state/key-form.ts";
 import { withStore } from "./store.ts";
 
 type Database = Awaited<ReturnType<typeof openKv<library.Kv>>>;
@@ -56,7 +57,7 @@ test("a write without space is a TypeError with the reason of the node", () =>
 test("a value is tried again for a minute and a half, unless the program says otherwise", () =>
   withDatabase(async (db, store) => {
     const pauses = (): (readonly number[])[] =>
-      [...store.rows]
+      [...inKeyForm(store.rows)]
         .filter(([key]) => key.includes("/job/"))
         .map(([, { value }]) => enqueuedIn(value).pausesMs);
     await db.enqueue("x");

@@ -21,13 +21,11 @@ for (const [first, [runtime]] of runtimes.entries()) {
     await until("all are ready", formationMs, () => countOf(/the service is ready/) === 3);
     await kv.jobs("mail").add("beside");
     await until("the first job runs", formationMs, async () => (await runsOf("beside")) > 0);
-    await kv.jobs("mail").add("endless");
+    const { id } = await kv.jobs("mail").add("endless");
     const named = /is blocked (?:by|while it runs) the job \w+ of the queue "mail"/;
     await until("each log names the job", formationMs, () => countOf(named) >= 3);
     for (const [at, node] of cluster.nodes.entries())
       if (at !== first) node.process.signal("SIGUSR2");
-    const jobs = await Array.fromAsync(kv.list({ prefix: "mail/job/" }));
-    const id = jobs.find((each) => each.text() === "endless")?.key.slice("mail/job/".length);
     const tokens = new Set<string>();
     await until("the other workers have given the job back", 60_000, async () => {
       for await (const key of kv.keys({ prefix: "mail/due/" }))

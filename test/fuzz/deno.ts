@@ -34,7 +34,8 @@ export async function checkDeno(tape: Tape): Promise<void> {
     const watched = readMessage("Watch", body);
     assert.ok(watched === null || watched.keys.every(({ key }) => key instanceof Uint8Array));
   }
-  // A value for the queue of a database is a job, which also has a row in the index of that queue.
-  const isOfDatabase = (key: string): boolean => /^(?:\0(?:job\/)?deno\/\0|deno\/\/)/.test(key);
+  // A value for the queue of a database is a job, which has a record and a place in the order of that queue.
+  const isOfDatabase = (key: string): boolean =>
+    /^(?:\0(?:job\/|order\/)?deno\/\0|(?:\0jobs\/)?deno\/\/)/.test(key);
   for (const key of store.rows.keys()) assert.ok(isOfDatabase(key), JSON.stringify(key));
 }

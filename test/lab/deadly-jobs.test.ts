@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import type { Job, WorkOptions } from "../../client/client.ts";
 import { simulate, type Lab } from "../../lab/simulate.ts";
 import { relayedClient } from "./relayed-client.ts";
+import { jobOfKey, jobValueKey } from "../../server/state/commands/job-rows.ts";
 
 const queues = ["mail", "post"];
 const never = new Promise<never>(() => {});
@@ -28,10 +29,13 @@ function supervise(
     void kv.jobs(queue).work(work, { concurrency: 8, ttl: "2s", ...options });
 }
 
-const leftIn = async (lab: Lab): Promise<string[]> =>
-  (await Array.fromAsync(lab.kv.list()))
-    .filter(({ key }) => key.includes("/job/"))
-    .map((each) => `${each.key.split("/job/")[0]}: ${each.text()}`);
+async function leftIn({ kv }: Lab): Promise<string[]> {
+  const left: string[] = [];
+  for (const queue of queues.flatMap((each) => [`${each}/failed`, each]))
+    for await (const key of kv.keys({ prefix: `${queue}/due/` }))
+      left.push(`${queue}: ${(await kv.get(jobValueKey(queue, jobOfKey(key)?.id ?? "")))?.text()}`);
+  return left;
+}
 
 for (const [retries, deathMs, isolation] of [
   [5, 400, "last-attempt"],

@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { KvError, type Client, type Job } from "../../client/client.ts";
 import { simulate, type Lab, type Story } from "../../lab/simulate.ts";
 import { refusal, relayedClient, type ClientRelay } from "./relayed-client.ts";
+import { leftOfQueue } from "./left-of-queue.ts";
 
 const story = (name: string, run: Story): void =>
   test(name, () => simulate({ nodes: 1, seeds: 1 }, run));
@@ -40,7 +41,7 @@ async function worked(kv: Client, count: number, concurrency: number): Promise<s
 }
 
 const assertEmpty = async ({ kv }: Lab): Promise<void> =>
-  assert.is(await kv.count({ prefix: "mail/" }), 0);
+  assert.is(await leftOfQueue(kv, "mail"), 0);
 
 story(
   "behind a proxy that admits only batches with one revision, writes that need their own go alone",

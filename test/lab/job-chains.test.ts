@@ -8,6 +8,7 @@ import { MapRequests } from "../../lab/state/map-requests.ts";
 import { Quota } from "../../server/replica/loop/space/quota.ts";
 import { startWorker, until } from "./job-scene.ts";
 import { refusal, rejection, relayedClient, type ClientRelay } from "./relayed-client.ts";
+import { leftOfQueue } from "./left-of-queue.ts";
 
 const story = (name: string, run: Story): void =>
   test(name, () => simulate({ nodes: 1, seeds: 1 }, run));
@@ -23,7 +24,7 @@ async function assertAdded(lab: Lab, added: Awaited<ReturnType<typeof addAll>>):
   assert.ok(added.every(({ revision }, at) => revision >= (added[at - 1]?.revision ?? 0)));
   const seen: string[] = [];
   const worker = startWorker(lab.kv.jobs("q"), (job) => void seen.push(`${job.text()} ${job.id}`));
-  await until(lab, async () => (await lab.kv.count({ prefix: "q/" })) === 0);
+  await until(lab, async () => (await leftOfQueue(lab.kv, "q")) === 0);
   await worker.stop();
   assert.equal(
     seen,

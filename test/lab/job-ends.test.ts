@@ -6,6 +6,7 @@ import { RemoteStore } from "../../cmd/remote/remote-store.ts";
 import { LineExecutor } from "../../repl/line-executor.ts";
 import { story, taken } from "./job-scene.ts";
 import { rejection, relayedClient } from "./relayed-client.ts";
+import { leftOfQueue } from "./left-of-queue.ts";
 
 const untilEnded = { id: "sync:7", idUntil: "ended" } as const;
 const untilTaken = { id: "sync", idUntil: "taken" } as const;
@@ -27,7 +28,7 @@ story("an id that ends with its job keeps each failed job", async ({ kv }) => {
   const retried = await taken(jobs);
   assert.is(retried.text(), "b");
   await retried.finish();
-  assert.equal([await jobs.cancel("sync:7"), await kv.count({ prefix: "q/" })], [true, 0]);
+  assert.equal([await jobs.cancel("sync:7"), await leftOfQueue(kv, "q")], [true, 0]);
 });
 
 story("adds during the run add one more job, which has its own result", async ({ kv }) => {
@@ -62,7 +63,7 @@ story("cancelling a finished id uncovers no older result", async ({ kv }) => {
     await (await taken(jobs)).finish({ result });
   }
   assert.ok(await jobs.cancel("sync:7", { finished: true }));
-  assert.is(await kv.count({ prefix: "q/" }), 0);
+  assert.is(await leftOfQueue(kv, "q"), 0);
 });
 
 story("`overlap` among the options of a schedule is told its place", async ({ kv }) => {
@@ -153,7 +154,7 @@ story("the id of a finished job is freed only with `finished`", async ({ kv }) =
   await (await taken(jobs)).finish({ result: 1 });
   assert.equal([await jobs.cancel("a"), await jobs.cancel("a", { running: true })], [false, false]);
   assert.ok(await jobs.cancel("a", { finished: true }));
-  assert.is(await kv.count({ prefix: "q/" }), 0);
+  assert.is(await leftOfQueue(kv, "q"), 0);
 });
 
 story("a running job that is cancelled cannot commit, and its result ends", async (lab) => {
@@ -169,7 +170,7 @@ story("a running job that is cancelled cannot commit, and its result ends", asyn
   assert.is((await rejection(commit)).code, "conflict");
   assert.match((await result).message, 'the job "sync" was cancelled');
   await lab.sleep("1200ms");
-  assert.equal([job.signal.aborted, await kv.count({ prefix: "q/" })], [true, 0]);
+  assert.equal([job.signal.aborted, await leftOfQueue(kv, "q")], [true, 0]);
 });
 
 story(

@@ -6,6 +6,7 @@ import type { RawRequest } from "../../client/client.ts";
 import type { Lab } from "../../lab/simulate.ts";
 import { startWorker, story, taken, until } from "./job-scene.ts";
 import { relayedClient, type ClientRelay } from "./relayed-client.ts";
+import { leftOfQueue } from "./left-of-queue.ts";
 
 const has = ({ headers }: RawRequest, name: string): boolean => new Headers(headers).has(name);
 const cutOff = (): Promise<never> => Promise.reject(new Error("the connection was reset"));
@@ -136,7 +137,7 @@ story("a worker loses no attempt if a wide request is cut off", async (lab) => {
     await lab.kv.jobs("mail").pause();
     await lab.times(400, () => add(lab, "a"));
     await lab.kv.jobs("mail").resume();
-    await until(lab, async () => (await lab.kv.count({ prefix: "mail/" })) === 0);
+    await until(lab, async () => (await leftOfQueue(lab.kv, "mail")) === 0);
     assert.equal(attempts, Array(400).fill(1));
     return Math.max(...node.widths);
   };

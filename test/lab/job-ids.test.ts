@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { json, type Jobs } from "../../client/client.ts";
 import { startWorker, story, taken, until } from "./job-scene.ts";
 import { refusal, rejection, relayedClient } from "./relayed-client.ts";
+import { leftOfQueue } from "./left-of-queue.ts";
 
 const idsIn = async (listing: ReturnType<Jobs["list"]>): Promise<string[]> =>
   (await Array.fromAsync(listing)).map(({ id }) => id);
@@ -139,7 +140,7 @@ story("wrong arguments are rejected by name, and change nothing", async ({ kv })
     const { code, field, message } = await rejection(call());
     assert.equal([code, field], ["bad_request", name], message);
   }
-  assert.is(await kv.count({ prefix: "mail/" }), 0);
+  assert.is(await leftOfQueue(kv, "mail"), 0);
 });
 
 story("the errors for options of BullMQ name the right ones", async ({ kv }) => {

@@ -7,6 +7,7 @@ import { reasonOf } from "../../client/jobs/failure-reason.ts";
 import { simulate } from "../../lab/simulate.ts";
 import { hasState, startWorker, story, taken, until } from "./job-scene.ts";
 import { refusal, rejection, relayedClient } from "./relayed-client.ts";
+import { leftOfQueue } from "./left-of-queue.ts";
 
 story("a failure keeps its codes, its causes and its place", async (lab) => {
   const jobs = lab.kv.jobs("q");
@@ -86,7 +87,7 @@ for (const workMs of [500, 10_000]) {
     await until(lab, () => worker.lost.length > 0);
     await worker.stop();
     assert.is(String(worker.lost), "KvError: the job was cancelled or deleted while it ran");
-    assert.equal([worker.errors, await lab.kv.count({ prefix: "q/" })], [[], 0]);
+    assert.equal([worker.errors, await leftOfQueue(lab.kv, "q")], [[], 0]);
   });
 }
 

@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import type { Job, Jobs, KvError, ResumableJob } from "../../client/client.ts";
 import { hasState, startWorker, story, until } from "./job-scene.ts";
 import { refusal, rejection, relayedClient } from "./relayed-client.ts";
+import { leftOfQueue } from "./left-of-queue.ts";
 
 const kept = { keepResult: "1h", retry: [] } as const;
 
@@ -90,7 +91,7 @@ for (const options of [{}, { keepResult: "1m" }]) {
       const child = startWorker(children, work, { ttl: "3s" });
       await lab.sleep("2m");
       await child.stop();
-      for await (const { key } of kv.list({ prefix: "children/job/" })) assert.unreachable(key);
+      assert.is(await leftOfQueue(kv, "children"), 0);
       const second = startWorker(parents, handler);
       assert.equal(await added.result({ wait: "5s" }), ["nothing", "commit", "finish", "slow"]);
       await second.stop();
@@ -113,7 +114,7 @@ story("a child is rejected if its value after the commit is not stored", async (
     };
     const child = startWorker(kv.jobs(fate), handler, { ttl: "3s", timeout: "5s" });
     assert.equal(await added.result({ wait: "20s" }), ["not_found"], fate);
-    for await (const { key } of lab.kv.list({ prefix: `${fate}/job/` })) assert.unreachable(key);
+    assert.is(await leftOfQueue(lab.kv, fate), 0);
     await Promise.all([parent.stop(), child.stop()]);
   }
 });

@@ -4,6 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { json, KvError, type Client, type Operation } from "../../client/client.ts";
 import { simulate } from "../../lab/simulate.ts";
+import { leftOfQueue } from "./left-of-queue.ts";
 
 const mail = { op: "addJob", queue: "mail", value: "to Ada" } as const;
 
@@ -126,7 +127,7 @@ test("a wrong job or an impossible operation is named by its place, and nothing 
       (await errorOf(many(65))).message,
       "130 operations, because each job counts as two",
     );
-    assert.is(await kv.count({ prefix: "" }), 1);
+    assert.equal([await kv.count({ prefix: "" }), await leftOfQueue(kv, "mail")], [1, 0]);
     assert.is((await many(64)).results.length, 64);
     assert.equal(await kv.jobs("mail").count(), { due: 64, later: 0 });
   }));

@@ -13,6 +13,7 @@ import { scopedTest } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
 import { checkOutReleased, whyNoHistory } from "./history.ts";
+import { leftOfQueue } from "../lab/left-of-queue.ts";
 
 const waitMs = 120_000;
 const inOrder = { group: "g", groupMax: 1 };
@@ -43,7 +44,7 @@ scopedTest("workers of 1.4.0, Python and the shell keep the order of a group", a
     writeFileSync(log, "");
     for (const value of ["1", "2", "3"]) await jobs.add(value, { ...inOrder, retry: ["50ms"] });
     const stop = await start();
-    await until("the queue is empty", waitMs, async () => (await kv.count({ prefix: "q/" })) === 0);
+    await until("the queue is empty", waitMs, async () => (await leftOfQueue(kv, "q")) === 0);
     await stop();
     assert.equal(
       runs(),

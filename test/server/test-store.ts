@@ -32,7 +32,8 @@ import type { Command } from "../../server/state/commands/command.ts";
 import { encodeIndexCommand } from "../../server/state/commands/field-index.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { dueSlices } from "../../server/state/indexes/slices.ts";
-import { knownFeatures } from "../../server/state/features/known-features.ts";
+import { featuresOfRelease, type HeldRelease } from "../../server/state/features/known-features.ts";
+import { migrationKey } from "../../server/state/jobs/job-migration.ts";
 import type { MemberChange } from "../../server/store/cluster.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { JobReplica } from "../../server/store/job-surroundings.ts";
@@ -45,6 +46,8 @@ import { TestMachine } from "./test-machine.ts";
 export interface TestStoreOptions {
   /** Has the timers of waits and watches. Default: the clock of the system. */
   readonly timers?: Clock;
+  /** As `--features-of`. */
+  readonly featuresOf?: HeldRelease | null;
 }
 
 const self = nodeId(1);
@@ -127,9 +130,11 @@ export class TestStore extends ReplicaStore {
     return this.#node.clock;
   }
 
-  /** A copy of all rows, also the hidden and the overdue ones. */
+  /** A copy of all rows, also the hidden and the overdue ones. It lacks the mark of the migration of jobs, which stays for ever. */
   get rows(): ReadonlyMap<string, Row> {
-    return new Map(Array.from(this.#node.machine.rows, (row) => [row.key, row]));
+    const rows = new Map(Array.from(this.#node.machine.rows, (row) => [row.key, row]));
+    rows.delete(migrationKey);
+    return rows;
   }
 
   /** Stores a value at once, without the checks of a route. */
@@ -140,6 +145,11 @@ export class TestStore extends ReplicaStore {
   /** Deletes a row without a log entry, even a hidden one. */
   dropRow(key: string): void {
     this.#node.machine.readRows((rows) => (rows as MapRows).remove(key));
+  }
+
+  /** Stores a row without a log entry. */
+  plantRow(row: Row): void {
+    this.#node.machine.readRows((rows) => (rows as MapRows).put(row, row.revision));
   }
 
   /** Sweeps the overdue keys, as a leader does at a tick. */
@@ -230,7 +240,7 @@ class LoneNode {
   readonly #due: (() => void)[] = [];
   #tick = (): void => {};
 
-  constructor({ timers = realTimers }: TestStoreOptions) {
+  constructor({ timers = realTimers, featuresOf }: TestStoreOptions) {
     const wallMs = (): number => this.timeMs + this.wallAheadMs;
     const soon = (run: () => void): void => {
       if (this.#due.push(run) === 1) void Promise.resolve().then(() => this.#settle());
@@ -244,7 +254,9 @@ class LoneNode {
       logSizes,
       database: this.machine,
     });
-    host.features = knownFeatures;
+    host.features = featuresOfRelease(featuresOf);
+    // The state machine learns of features only from an entry.
+    host.isFormedWithBaseline = !featuresOf;
     host.form({ clusterId, members: [memberNamed(self, incarnation)] });
     const { disk } = host;
     const common = {

@@ -6,15 +6,15 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "a finished job does not keep its id",
     aim: "queue-losses",
-    file: "server/state/jobs/single-jobs.ts",
-    find: "  jobDoneKey(queue, id),\n];",
-    replace: "];",
+    file: "server/state/jobs/job-moves.ts",
+    find: "rows.revisions(jobDoneKey(queue, id)) !== null;",
+    replace: "false;",
   },
   {
     name: "a failed job does not keep its id",
     aim: "queue-losses",
-    file: "server/state/jobs/single-jobs.ts",
-    find: "  jobValueKey(failedQueue(queue), id),\n",
+    file: "server/state/jobs/job-moves.ts",
+    find: "  jobsIn(rows).has(failedQueue(queue), id) ||\n",
     replace: "",
   },
   {
@@ -61,14 +61,14 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "a lost job commits its effects",
     aim: "queue-losses",
-    file: "server/state/keys/transact.ts",
+    file: "server/state/jobs/job-moves.ts",
     find: ': rejected("jobLost", null);',
     replace: ": { op };",
   },
   {
     name: "jobs of one millisecond are sorted by their ids",
     aim: "turn-losses",
-    file: "server/state/jobs/job-ordinals.ts",
+    file: "server/state/jobs/stored-jobs.ts",
     find: "(id > last.id ? 0 : 1)",
     replace: "0",
   },
@@ -134,8 +134,8 @@ const bugs: readonly PlantedBug[] = [
     name: "a group ignores its limit after a failed attempt",
     aim: "group-losses",
     file: "server/state/jobs/job-groups.ts",
-    find: "    jobGroup.released++;\n",
-    replace: "    if (jobStateIn(state).error === undefined) jobGroup.released++;\n",
+    find: "if (jobGroup !== null) jobGroup.released++;",
+    replace: "if (jobGroup !== null && job.state.error === undefined) jobGroup.released++;",
   },
   {
     name: "a retried job passes the jobs of its group",
@@ -162,9 +162,9 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "steps reach a later job with the same id",
     aim: "step-losses",
-    file: "server/state/jobs/single-jobs.ts",
-    find: "rules.removePages(rows, queue, asked.id);",
-    replace: "void rules;",
+    file: "server/state/jobs/job-moves.ts",
+    find: "removePages(rows, queue, id);",
+    replace: "void removePages;",
   },
 ];
 

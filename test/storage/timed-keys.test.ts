@@ -44,7 +44,7 @@ function writtenBytes(storedKeyOf: (untimedKey: string) => string): number[] {
       scene.store.flush();
       bytes.push(scene.store.unsyncedBytes / measuredCount);
     }
-    assert.ok(scene.keys({ prefix: "q/" }).length >= measuredCount);
+    assert.ok(scene.keys({ prefix: "q/due/" }).length >= measuredCount);
   });
   return bytes;
 }

@@ -5,6 +5,7 @@
  * | write | effect |
  * |---|---|
  * | put of a state | moves the job with its id. Otherwise the two keys become a record, as soon as both exist |
+ * | put of other bytes in the place of a state | removes the job, and is a plain key |
  * | put of a value | replaces the value of the job. Without a job, it is a plain key |
  * | delete of a state | removes the job at the end of the entry, unless a put moves it |
  * | delete of a value | removes the job |
@@ -89,8 +90,12 @@ export class JobKeys extends JobView {
     if (place !== null && isJobState(row.value)) return this.#putState(place, row, revision);
     const named = jobOfValueKey(row.key);
     if (named !== null) return this.#putValue(named, row, revision);
+    // The record would hide the key.
+    const replaced = place && this.revisions(row.key);
+    const job = place && this.jobs.withToken(place.queue, tokenOf(place));
+    if (job !== null) this.#removeJob(job);
     this.#open.observers.beforeKeyChange(row.key);
-    const before = super.put(row, revision);
+    const before = super.put(row, revision) ?? replaced;
     this.#open.observers.afterKeyChange(row.key, before === null ? 1 : 0);
     return before;
   }

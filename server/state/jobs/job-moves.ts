@@ -85,7 +85,7 @@ export interface JobScope {
   readonly revision: Index;
 }
 
-const jobsIn = (rows: Rows): Jobs => must(rows.jobs, "an entry with jobs has their table");
+const jobsIn = (rows: Rows): Jobs => must(rows.jobs, "an entry with jobs has their table") as Jobs;
 
 export function runJobOperation(
   scope: JobScope,

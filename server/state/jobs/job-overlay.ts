@@ -70,8 +70,14 @@ export class JobOverlay implements Jobs {
 
   migrate(): void {}
 
+  overlay(): JobOverlay {
+    return new JobOverlay(this);
+  }
+
   /** Call it after the rows of the transaction are applied, because they may have changed the same jobs through their keys. */
-  applyChanges(jobs: Jobs): void {
+  applyChanges(): void {
+    // The trial of a write has only a reader, and applies nothing.
+    const jobs = this.#base as Jobs;
     for (const [before, after] of this.changes) {
       const { queue, id, token } = must(before ?? after, "a change has a job");
       const stored = jobs.find(queue, id) ?? (before && jobs.withToken(queue, token));

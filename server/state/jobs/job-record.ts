@@ -128,7 +128,8 @@ export function tokenInRecord({ value }: Pick<Row, "value">): string {
 /** Null for a hint. */
 export function jobInRecord(queue: string, row: Row): Job | null {
   const known = written.get(row.value);
-  if (known !== undefined) return known;
+  // A record that has replaced a hint keeps the revision of that hint. A replica without this cache reads that revision too.
+  if (known?.createRevision === row.createRevision) return known;
   const token = tokenInRecord(row);
   if (token.length === row.value.length) return null;
   const parts = must(partsOfToken(token), "a record begins with a token");

@@ -28,9 +28,10 @@ import {
 } from "../commands/job-rows.ts";
 import { noBytes } from "../commands/row.ts";
 import type { QueueNews } from "../rows/queue-news.ts";
-import type { Rows } from "../rows/rows.ts";
+import type { JobsOfRows, Rows } from "../rows/rows.ts";
 import { JobGroups, laneOfState } from "./job-groups.ts";
 import { isJobState, migrationKey, migrationRow, nextSlice, sliceLimits } from "./job-migration.ts";
+import { JobOverlay } from "./job-overlay.ts";
 import {
   encodeRecord,
   inlineBytesMax,
@@ -42,7 +43,7 @@ import {
 } from "./job-record.ts";
 import { StoredJobs, type JobReader } from "./stored-jobs.ts";
 
-export interface Jobs extends JobReader {
+export interface Jobs extends JobReader, JobsOfRows {
   /** Adds, moves or removes a job. `before` is the job as it is stored. */
   change(before: Job | null, after: Job | null): void;
   /** Makes the next jobs of groups due before the end of the entry, and returns their tokens. */
@@ -128,6 +129,10 @@ export class JobTable extends StoredJobs implements Jobs {
     news = { queue, logMs: Infinity, wallMs: Infinity, hasMoved: false, left: [], wasEmpty };
     this.#queues.set(queue, news);
     return news;
+  }
+
+  overlay(): JobOverlay {
+    return new JobOverlay(this);
   }
 
   releaseJobGroups(): readonly string[] {

@@ -204,7 +204,7 @@ class Trial {
   /** The sizes and the purpose of a write follow from the key form of its jobs. */
   #writeKeysOfJobs(): void {
     const [overlay, revision] = [this.#overlay, this.#revision as Index];
-    for (const [before, after] of overlay.jobs?.changes ?? []) {
+    for (const [before, after] of (overlay.jobs as JobOverlay | undefined)?.changes ?? []) {
       if (before) overlay.remove(dueKey(before.queue, before.token));
       if (after) overlay.put(stateRowOf(dueKey(after.queue, after.token), after), revision);
       const job = after ?? before;

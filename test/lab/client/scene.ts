@@ -5,6 +5,7 @@ import type { CommittedChange, CommittedChanges } from "../../../lab/state/chang
 import type { SeededRandom } from "../../../lab/world/random.ts";
 import { claim, type Coverage, type Trace } from "../../../lab/world/trace.ts";
 import type { ClientFaults } from "./faults.ts";
+import { JobHistory } from "./job-history.ts";
 import type { Site } from "./site.ts";
 
 /** A program that uses the client library and checks what it gets. It returns soon after `scene.isOver`. */
@@ -54,14 +55,14 @@ export class ClientScene {
   readonly #debts = new Map<Owed, { readonly text: string | null; readonly sinceMs: number }>();
   readonly #listeners: { prefix: string; listener: (change: CommittedChange) => void }[] = [];
   /** The last entry whose changes the listeners have got. */
-  #told: { readonly history: CommittedChanges; index: number };
+  #told: { readonly history: CommittedChanges; readonly jobs: JobHistory; index: number };
 
   constructor(options: SceneOptions) {
     this.#options = options;
     this.random = options.random;
     this.faults = options.faults;
     this.coverage = options.coverage;
-    this.#told = { history: this.history, index: 0 };
+    this.#told = { history: this.history, jobs: new JobHistory(), index: 0 };
   }
 
   // ------------------------------------------------------------------ the model
@@ -69,6 +70,11 @@ export class ClientScene {
   /** The committed changes of the current cluster. */
   get history(): CommittedChanges {
     return this.#options.site.cluster.changes;
+  }
+
+  /** `history` up to `revision`, with the jobs in their key form. */
+  get jobHistory(): CommittedChanges {
+    return this.#told.jobs;
   }
 
   /** The committed changes of each cluster, oldest cluster first. */
@@ -81,7 +87,7 @@ export class ClientScene {
     return this.#told.index;
   }
 
-  /** Calls `listener` with each change below `prefix`, at the moment of its commit. */
+  /** Calls `listener` with each change below `prefix`, at the moment of its commit. Jobs have their key form. */
   onCommit(prefix: string, listener: (change: CommittedChange) => void): void {
     this.#listeners.push({ prefix, listener });
   }
@@ -89,9 +95,10 @@ export class ClientScene {
   /** Call after each event. */
   look(): void {
     const { history } = this;
-    if (this.#told.history !== history) this.#told = { history, index: 0 };
+    if (this.#told.history !== history) this.#told = { history, jobs: new JobHistory(), index: 0 };
     while (history.has(this.#told.index + 1)) {
-      for (const change of history.of(++this.#told.index)) {
+      this.#told.jobs.follow(history, ++this.#told.index);
+      for (const change of this.jobHistory.of(this.#told.index)) {
         for (const { prefix, listener } of this.#listeners) {
           if (change.key.startsWith(prefix)) listener(change);
         }

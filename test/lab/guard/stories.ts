@@ -214,9 +214,9 @@ const stories: Record<string, (world: GuardWorld, lab: Lab) => Promise<void>> = 
     });
     assert.equal(world.blocks.length, 1);
     assert.deepEqual(new Set(begun), new Set(values));
-    const failed = await Array.fromAsync(kv.list({ prefix: "mail/failed/job/" }));
+    const failed = await Array.fromAsync(kv.jobs("mail").list("failed"));
     assert.deepEqual(
-      failed.map((each) => each.text()),
+      failed.map(({ value }) => new TextDecoder().decode(value)),
       ["heavy"],
     );
   },

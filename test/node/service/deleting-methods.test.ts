@@ -47,7 +47,8 @@ test("a deleted object leaves only its other keys, messages and jobs", () =>
     });
     assert.equal([result, await keysOn(lab.kv)], [5, []]);
     const folders = (await keysOn(lab.kv, "")).map((key) => key.split("/")[0]);
-    assert.equal(folders, ["farewell", "mail", "mail", "other", "other"]);
+    assert.equal(folders, ["farewell", "other", "other"]);
+    assert.is((await lab.kv.jobs("mail").status()).due, 1);
   }));
 
 test("the calls after a deletion in one batch see a new object", () =>

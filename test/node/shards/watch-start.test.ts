@@ -68,7 +68,7 @@ scenario("every kind of write comes after the start of a watch", async (scope) =
     (key) => kv.shardOf(key).put(key, ""),
     (key) => kv.request({ method: "PUT", path: `/v1/kv/${key}`, body: "" }),
     () => kv.deleteRange({ prefix: "b/" }),
-    (key) => kv.jobs(key).add(""),
+    (key) => kv.jobs(key).pause(),
   ];
   for (const write of writes) {
     const changes = kv.watch({ prefix: "b/" });

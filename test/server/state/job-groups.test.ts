@@ -37,6 +37,7 @@ import { execute } from "../../../server/state/keys/execute.ts";
 import { baseline, knownFeatures } from "../../../server/state/features/known-features.ts";
 import type { JobOptions } from "../../../server/store/jobs.ts";
 import { firstTokenOf, putJobInOrder } from "../../../server/api/operations/new-jobs.ts";
+import { inKeyForm } from "./key-form.ts";
 
 const idOf = (token: string): string => partsOfToken(token)?.id ?? "";
 
@@ -76,11 +77,12 @@ class Queue {
 
   /** In the order of their keys. */
   jobs(queue = "q") {
-    return [...this.stored.values()]
+    const keys = inKeyForm(this.stored);
+    return [...keys.values()]
       .flatMap((row) => {
         const job = jobOfKey(row.key);
         if (job?.queue !== queue) return [];
-        const found = must(this.stored.get(jobValueKey(queue, job.id)), "a job has a value");
+        const found = must(keys.get(jobValueKey(queue, job.id)), "a job has a value");
         const clocks = { logMs: this.nowMs, wallMs: this.nowMs };
         const [token, state] = [tokenOfDueKey(queue, row.key), jobStateIn(row.value)];
         return [{ ...job, row, token, state, found, clocks }];
@@ -298,9 +300,9 @@ function costOf(options: JobOptions) {
   return { changes: Math.round(queue.changes / 256), entries: queue.entries - added };
 }
 
-test("a plain job changes nine rows, and a lone group fills whole requests", () => {
-  assert.equal(costOf({}), { changes: 9, entries: 5 });
-  assert.equal(costOf({ group: "g" }), { changes: 12, entries: 5 });
+test("a plain job changes its record three times, and a lone group fills whole requests", () => {
+  assert.equal(costOf({}), { changes: 3, entries: 5 });
+  assert.equal(costOf({ group: "g" }), { changes: 4, entries: 5 });
   assert.is(costOf({ group: "g", groupMax: 1 }).entries, 257);
 });
 

@@ -158,7 +158,7 @@ class Workers {
   }
 
   #rows(prefix: string) {
-    const { history, revision } = this.#scene;
-    return history.rowsAt(revision, (key) => key.startsWith(prefix));
+    const { jobHistory, revision } = this.#scene;
+    return jobHistory.rowsAt(revision, (key) => key.startsWith(prefix));
   }
 }

@@ -6,7 +6,7 @@ import * as assert from "uvu/assert";
 import { defaultLimits } from "../../../../server/limits.ts";
 import { dueKey, tokenAt, valueKeyOfJob } from "../../../../server/state/commands/job-rows.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
-import { JobScene, testScene, type JobJson } from "./job-scene.ts";
+import { JobScene, testWithAndWithoutHold, testScene, type JobJson } from "./job-scene.ts";
 
 const { jobBatchMax } = defaultLimits;
 const numbers = (length: number): string[] => Array.from({ length }, (_, at) => String(at));
@@ -99,18 +99,22 @@ testScene("a batch takes only as many large values as fit into its answer", asyn
   for (const count of [1, 2, 1]) assert.is((await next(scene, { take: 10 })).jobs.length, count);
 });
 
-testScene("a batch ends jobs without a try or a value, and skips other keys", async (scene) => {
-  await addAll(scene, ["used up"], { retry: [] });
-  await next(scene, { take: 1, ttl: "1s" });
-  await scene.run(1_100);
-  for (const key of ["mail/due/!", "mail/due/#", "mail/due/$", "mail/due/00000000000001-a"]) {
-    await scene.store.put(key, new Uint8Array());
-  }
-  await addAll(scene, ["good"]);
-  assert.equal(fieldOf((await next(scene, { take: 3 })).jobs, "value"), ["good"]);
-  assert.equal(await scene.count("mail%2Ffailed"), [1, 0]);
-  assert.not.ok(scene.store.rows.has("mail/due/00000000000001-a"));
-});
+testWithAndWithoutHold(
+  "a batch ends jobs without a try or a value, and skips other keys",
+  async (scene) => {
+    await addAll(scene, ["used up"], { retry: [] });
+    await next(scene, { take: 1, ttl: "1s" });
+    await scene.run(1_100);
+    for (const key of ["mail/due/!", "mail/due/#", "mail/due/$", "mail/due/00000000000001-a"]) {
+      await scene.store.put(key, new Uint8Array());
+    }
+    await addAll(scene, ["good"]);
+    assert.equal(fieldOf((await next(scene, { take: 3 })).jobs, "value"), ["good"]);
+    assert.equal(await scene.count("mail%2Ffailed"), [1, 0]);
+    // Among records, a key without the value of a state belongs to the program.
+    assert.is(scene.store.rows.has("mail/due/00000000000001-a"), scene.store.hasJobRecords);
+  },
+);
 
 testScene(
   "jobs that are given back together are first again, in their order and with their tries",
@@ -230,15 +234,20 @@ testScene("a repeated request leaves out a job that another taker has by now", a
   assert.equal(fieldOf((await ask()).jobs, "value"), ["1"]);
 });
 
-test("a job whose state would exceed the size of a value fails, and holds up no other job", async () => {
-  const scene = new JobScene();
-  const state = JSON.stringify({ keysIfFailed: ["x".repeat(defaultLimits.valueBytesMax - 24)] });
-  await scene.store.put("mail/due/00000000000001-a", Buffer.from(state));
-  await scene.store.put("mail/job/a", new Uint8Array(1));
-  await addAll(scene, ["good"]);
-  assert.is((await scene.take("mail"))?.["value"], "good");
-  assert.equal(await scene.count("mail%2Ffailed"), [1, 0]);
-});
+testWithAndWithoutHold(
+  "a job whose state would exceed the size of a value holds up no other job",
+  async (scene) => {
+    const state = JSON.stringify({ keysIfFailed: ["x".repeat(defaultLimits.valueBytesMax - 24)] });
+    await scene.store.put("mail/due/00000000000001-a", Buffer.from(state));
+    await scene.store.put("mail/job/a", new Uint8Array(1));
+    await addAll(scene, ["good"]);
+    assert.is((await scene.take("mail"))?.["value"], "good");
+    // Such keys never become a record.
+    const { hasJobRecords, rows } = scene.store;
+    assert.equal(await scene.count("mail%2Ffailed"), [hasJobRecords ? 0 : 1, 0]);
+    assert.is(rows.has("mail/job/a"), hasJobRecords);
+  },
+);
 
 testScene(
   "taking needs the right to read the values, and finishing to write them",
@@ -251,7 +260,7 @@ testScene(
       return [taking.status, (await scene.ask("POST", "mail/next", { finish }, headers)).status];
     };
     assert.equal(await statusesOf({ write: ["mail/due/"] }), [403, 403]);
-    assert.is(scene.store.rows.has(`mail/due/${first}`), true);
+    assert.is(scene.keys.has(`mail/due/${first}`), true);
     assert.equal(await statusesOf({ write: ["mail/job/"], read: ["mail/"] }), [403, 403]);
     assert.equal(await statusesOf({ write: ["mail/due/"], read: ["mail/"] }), [200, 403]);
     assert.equal(await statusesOf({ write: ["mail/due/", "mail/job/"] }), [200, 200]);

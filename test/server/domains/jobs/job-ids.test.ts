@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { JobScene, testScene, type JobJson } from "./job-scene.ts";
+import { JobScene, testWithAndWithoutHold, testScene, type JobJson } from "./job-scene.ts";
 
 const pathOf = (job: JobJson | null, queue = "q"): string => `${queue}/${String(job?.["token"])}`;
 const pick = (json: JobJson | null, ...names: string[]) => names.map((name) => json?.[name]);
@@ -101,19 +101,20 @@ testScene(
   },
 );
 
-test("a job from before the index is found, and a value without a state is no job", async () => {
-  const scene = new JobScene();
-  const { id } = await scene.ok("POST", "q", { value: "old" });
-  scene.dropIndex();
-  await scene.store.put("q/job/stray", new Uint8Array());
-  assert.equal(
-    [(await scene.job("q", String(id)))?.["value"], await scene.job("q", "stray")],
-    ["old", null],
-  );
-});
+testWithAndWithoutHold(
+  "a job from before the index is found, and a value without a state is no job",
+  async (scene) => {
+    const { id } = await scene.ok("POST", "q", { value: "old" });
+    scene.dropIndex();
+    await scene.store.put("q/job/stray", new Uint8Array());
+    assert.equal(
+      [(await scene.job("q", String(id)))?.["value"], await scene.job("q", "stray")],
+      ["old", null],
+    );
+  },
+);
 
-test("a job that was taken before the index counts as taken", async () => {
-  const scene = new JobScene();
+testWithAndWithoutHold("a job that was taken before the index counts as taken", async (scene) => {
   await scene.add("q", "v");
   await scene.take("q");
   scene.dropIndex();

@@ -3,8 +3,10 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { TransactionOperation } from "../../../../server/state/commands/transaction.ts";
-import { recordPrefix } from "../../../../server/state/jobs/job-record.ts";
-import { TestStore } from "../../test-store.ts";
+import type { Row } from "../../../../server/state/commands/row.ts";
+import { migrationKey } from "../../../../server/state/jobs/job-migration.ts";
+import { inKeyForm, isOfRecords } from "../../state/key-form.ts";
+import { TestStore, type TestStoreOptions } from "../../test-store.ts";
 import { appOf } from "../../raw-http.ts";
 import { TestTime } from "../../../test-time.ts";
 
@@ -15,14 +17,23 @@ export function testScene(name: string, run: (scene: JobScene) => Promise<void>)
   test(name, () => run(new JobScene()));
 }
 
+/** Adds the test twice: for jobs as records, and for jobs as keys. */
+export function testWithAndWithoutHold(
+  name: string,
+  run: (scene: JobScene) => Promise<void>,
+): void {
+  testScene(name, run);
+  test(`under a hold, ${name}`, () => run(new JobScene({ featuresOf: "1.4.0" })));
+}
+
 /** A store whose time goes on only when the test says so. */
 export class JobScene {
   readonly store: TestStore;
   readonly #time = new TestTime();
   readonly #app: ReturnType<typeof appOf>;
 
-  constructor() {
-    this.store = new TestStore({ timers: this.#time.clock() });
+  constructor(options: Pick<TestStoreOptions, "featuresOf"> = {}) {
+    this.store = new TestStore({ ...options, timers: this.#time.clock() });
     this.store.timeMs = 1_000_000;
     this.#app = appOf(this.store);
   }
@@ -31,11 +42,18 @@ export class JobScene {
     return this.store.clock.wallMs();
   }
 
-  /** Leaves the jobs as they were stored before they had an index. */
+  /** All rows, with the jobs in their key form. */
+  get keys(): ReadonlyMap<string, Row> {
+    return inKeyForm(this.store.rows);
+  }
+
+  /** Leaves the jobs as they were stored before they had an index. No slice of the migration follows. */
   dropIndex(): void {
-    const keys = () => [...this.store.rows.keys()].filter((key) => key.startsWith(recordPrefix));
-    for (const key of keys()) this.store.dropRow(key);
-    assert.equal(keys(), []);
+    const { store, keys } = this;
+    const hidden = () => [...store.rows.keys()].filter(isOfRecords);
+    for (const key of [...hidden(), migrationKey]) store.dropRow(key);
+    for (const row of keys.values()) if (!store.rows.has(row.key)) store.plantRow(row);
+    assert.equal(hidden(), []);
   }
 
   /** The next transaction gets other operations, which an earlier release has written for the same request. */

@@ -1,5 +1,6 @@
 /** Jobs with equal priorities and times are taken in the order of the log. */
 
+import { Buffer } from "node:buffer";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { idInToken } from "../../../../client/jobs/job-port.ts";
@@ -9,7 +10,7 @@ import {
   tokenOf,
   ordinalMax,
 } from "../../../../server/state/commands/job-rows.ts";
-import { JobScene, type JobJson } from "./job-scene.ts";
+import { JobScene, testWithAndWithoutHold, type JobJson } from "./job-scene.ts";
 
 const valuesIn = async (scene: JobScene) => (await scene.drain("q")).map((job) => job["value"]);
 const addJob = (value: string, more = {}) => ({ op: "addJob", queue: "q", value, ...more });
@@ -82,12 +83,13 @@ test("a repeated transaction gets one result for a job that was two puts", async
   assert.equal([results.map(({ value }) => value), await valuesIn(scene)], [[undefined, 1], ["a"]]);
 });
 
-test("the keys of a program give no job an invalid token", async () => {
-  const scene = new JobScene();
+testWithAndWithoutHold("the keys of a program give no job an invalid token", async (scene) => {
   const last = tokenOf({ lane: "", dueMs: scene.store.timeMs, ordinal: ordinalMax, id: "z" });
-  for (const key of [last, `${last}?`]) await scene.store.put(`q/due/${key}`, new Uint8Array());
+  for (const key of [last, `${last}?`])
+    scene.store.set(`q/due/${key}`, Buffer.from('{"attempt":0}'));
+  scene.store.set("q/job/z", Buffer.from("z"));
   assert.is(partsOfToken(await scene.add("q", "a"))?.ordinal, ordinalMax);
-  assert.equal(await valuesIn(scene), ["a"]);
+  assert.equal(await valuesIn(scene), ["a", "z"]);
 });
 
 test.run();

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { JobScene, type JobJson } from "./job-scene.ts";
+import { JobScene, testWithAndWithoutHold, type JobJson } from "./job-scene.ts";
 
 function sceneAt(date: string): JobScene {
   const scene = new JobScene();
@@ -139,7 +139,7 @@ test("a declaration by a clock that is behind repeats no occurrence", async () =
 test("a schedule whose rows a program has overwritten holds up no job", async () => {
   const scene = sceneAt("2027-01-01T00:00:10Z");
   await declare(scene, { every: "1m" });
-  const key = [...scene.store.rows.keys()].find((each) => each.startsWith("q/due/")) ?? "";
+  const key = [...scene.keys.keys()].find((each) => each.startsWith("q/due/")) ?? "";
   await scene.store.put(key, new TextEncoder().encode("nonsense"));
   scene.setWall("2027-01-01T00:05Z");
   await scene.add("q", "plain");
@@ -267,15 +267,17 @@ test("wrong times are rejected by name", async () => {
   assert.is(scene.store.writes, 0);
 });
 
-test("a schedule can be declared again after a program has deleted its state", async () => {
-  const scene = new JobScene();
-  const put = () => scene.ok("PUT", "q/schedule?name=s", { every: "1s", value: "v" });
-  await put();
-  const key = [...scene.store.rows.keys()].find((each) => each.startsWith("q/due/"));
-  await scene.ok("POST", "/v1/txn", { then: [{ op: "delete", key }] });
-  await put();
-  scene.store.timeMs += 1_000;
-  assert.is((await scene.drain("q")).length, 1);
-});
+testWithAndWithoutHold(
+  "a schedule can be declared again after a program has deleted its state",
+  async (scene) => {
+    const put = () => scene.ok("PUT", "q/schedule?name=s", { every: "1s", value: "v" });
+    await put();
+    const key = [...scene.keys.keys()].find((each) => each.startsWith("q/due/"));
+    await scene.ok("POST", "/v1/txn", { then: [{ op: "delete", key }] });
+    await put();
+    scene.store.timeMs += 1_000;
+    assert.is((await scene.drain("q")).length, 1);
+  },
+);
 
 test.run();

@@ -25,7 +25,7 @@ export const jobEndings: Program = async (scene) => {
   /** The name of the ending by the id of the job. */
   const ended = new Map<string, string>();
   const pending = () =>
-    scene.history.rowsAt(scene.revision, (key) => key.startsWith(duePrefix(queue)));
+    scene.jobHistory.rowsAt(scene.revision, (key) => key.startsWith(duePrefix(queue)));
   scene.demand(() => {
     const row = pending().find(({ key }) => [...ended.keys()].some((id) => key.endsWith(id)));
     return row === undefined ? null : `${row.key} stays taken although its handler has ended`;

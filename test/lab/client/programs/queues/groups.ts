@@ -76,7 +76,7 @@ class Groups {
   }
 
   #noteRetries(): void {
-    const { history, revision } = this.#scene;
+    const { jobHistory: history, revision } = this.#scene;
     for (const { key, after } of history.of(revision)) {
       const job = jobOfKey(key);
       const life = this.#model.lives.find(({ id }) => id === job?.id);

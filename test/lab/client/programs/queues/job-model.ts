@@ -70,7 +70,7 @@ export class JobModel {
     scene.onCommit(`${queue}/`, () => {
       if (this.#index === scene.revision) return;
       this.#index = scene.revision;
-      this.#follow(scene.history.of(this.#index));
+      this.#follow(scene.jobHistory.of(this.#index));
     });
   }
 
@@ -84,7 +84,7 @@ export class JobModel {
   }
 
   #textAt(queue: string, id: string, index: number): string | null {
-    const row = this.#scene.history.rowAt(jobValueKey(queue, id), index);
+    const row = this.#scene.jobHistory.rowAt(jobValueKey(queue, id), index);
     return row && textOf(row.value);
   }
 
@@ -167,7 +167,7 @@ export class JobModel {
 
   /** Compares the hidden index with the keys of the jobs and schedules. */
   checkIndex(): void {
-    const { history, revision } = this.#scene;
+    const { jobHistory: history, revision } = this.#scene;
     const rowsOf = (prefix: string) => history.rowsAt(revision, (key) => key.startsWith(prefix));
     for (const queue of [this.queue, failedQueue(this.queue)]) {
       const prefix = `${recordPrefix}${queue}\0`;

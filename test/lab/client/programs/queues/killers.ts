@@ -20,7 +20,7 @@ export const jobKillers: Program = async (scene) => {
     await jobs.add(id, { id, retry: Array<number>(retries).fill(50) });
   }
   const isEmpty = (): boolean =>
-    scene.history.rowsAt(scene.revision, (key) => key.startsWith(duePrefix(queue))).length === 0;
+    scene.jobHistory.rowsAt(scene.revision, (key) => key.startsWith(duePrefix(queue))).length === 0;
   while (!isEmpty()) {
     const kv = scene.connect();
     let isDead = false;

@@ -82,7 +82,7 @@ class Orders {
 
   /** A text while the job is suspended in the wait whose signal it has got. */
   #overdueSignal(id: string, isSignalled: boolean): string | null {
-    const { history, revision } = this.#scene;
+    const { jobHistory: history, revision } = this.#scene;
     const isState = (key: string) => key.startsWith(`${orders}/due/`) && key.endsWith(`-${id}`);
     const [state] = isSignalled ? history.rowsAt(revision, isState) : [];
     const waits = Buffer.from(state?.value ?? []).includes('"waitsFor":["go"]');
