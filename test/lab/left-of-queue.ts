@@ -1,3 +1,5 @@
+/** Counts what a queue has left in the store. */
+
 import type { Client } from "../../client/client.ts";
 
 /** 0 if a queue has left no job, no failed job and no key. A count of all its keys lacks the jobs. */

@@ -140,10 +140,9 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "a retried job passes the jobs of its group",
     aim: "group-losses",
-    file: "server/domains/jobs/job-moves.ts",
-    find: "  const { priority = 0, retryMs = retryMsDefault } = state.failure ?? {};\n",
-    replace:
-      "  state = { ...state, group: undefined, groupMax: undefined };\n  const { priority = 0, retryMs = retryMsDefault } = state.failure ?? {};\n",
+    file: "server/state/jobs/job-moves.ts",
+    find: "    ...failed,\n",
+    replace: "    ...failed,\n    group: undefined,\n    groupMax: undefined,\n",
   },
   {
     name: "a step whose response is lost commits twice",

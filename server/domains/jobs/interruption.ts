@@ -17,7 +17,7 @@ export class Interruption {
 
   /** It may be called while an entry is applied, so the watch ends only afterwards. */
   interrupt(): void {
-    if (!this.isInterrupted) queueMicrotask(this.#abort);
+    if (!this.isInterrupted) void Promise.resolve().then(this.#abort);
     this.isInterrupted = true;
   }
 
