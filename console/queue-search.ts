@@ -1,5 +1,5 @@
 /**
- * Finds queues. No list of them exists: a queue is the keys of its jobs, and its name may have any number of slashes.
+ * Finds queues. A listing with `jobs` shows a queue as the keys of its jobs, and its name may have any number of slashes.
  *
  * The search lists keys with the delimiter `/due/0`, because the time in a token begins with 0. So all plain jobs of a queue are one
  * entry. Jobs with a priority or a date, schedules, the pause and the limit are single keys that begin with `QUEUE/due/_`. The

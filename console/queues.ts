@@ -13,7 +13,7 @@ import {
   relativeText,
 } from "./format.ts";
 import { jobStepsView } from "./job-steps.ts";
-import { keysFrom } from "./listing.ts";
+import { keysAndJobsFrom } from "./listing.ts";
 import type { OpenView } from "./open-view.ts";
 import {
   choiceBar,
@@ -94,7 +94,7 @@ function allQueues(view: OpenView): View {
   const begin = query.get("begin") ?? "";
   const read = async (start: string | undefined, visible: AbortSignal): Promise<TablePage> => {
     const search = { prefixes: await readableBelow(begin), start, namesMax: pageLines };
-    const found = await searchQueues((selection) => keysFrom(selection, visible), search);
+    const found = await searchQueues((selection) => keysAndJobsFrom(selection, visible), search);
     const lines = await Promise.all(found.names.map((name) => queueLines(name, visible)));
     const skipped = found.skipped.map(keyText).join(", ");
     const remark = `Large folders were not searched to the end: ${skipped}. Enter one above to search it.`;

@@ -187,6 +187,7 @@ export class RemoteStore implements CommandStore {
       ...options,
       ...recencyValuesOf(options),
       keys: options.keysOnly || undefined,
+      jobs: options.withJobs,
       reverse: options.reverse || undefined,
       cursor: options.after ?? undefined,
     };

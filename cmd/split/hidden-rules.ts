@@ -1,10 +1,16 @@
 /** The children that get each kind of hidden row. A kind without a rule stops the split, because its rows might be lost. */
 
 import { revisionsOfShard, shardOfSelection } from "../../client/wire/shard-key.ts";
-import { dueKey, jobGroupLanes } from "../../server/state/commands/job-rows.ts";
+import { dueKey, duePrefix, jobGroupLanes } from "../../server/state/commands/job-rows.ts";
+import { firstKey } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { IndexList, StoredIndex } from "../../server/state/indexes/index-list.ts";
 import { textOf } from "../../server/state/indexes/index-rows.ts";
+import { migrationRow } from "../../server/state/jobs/job-migration.ts";
+import { encodeRecord, jobInRecord } from "../../server/state/jobs/job-record.ts";
+import { jobStateIn } from "../../server/state/jobs/job-state.ts";
+import { queueListKey } from "../../server/state/jobs/job-table.ts";
+import { queueOfPrefix, stateRowOf } from "../../server/state/jobs/job-view.ts";
 import {
   isHidden,
   leaseKey,
@@ -62,6 +68,20 @@ const withState =
 /** The value of the row is the token of its job. */
 const withJob = withState(textOf);
 
+const withQueue = withState(() => "");
+
+/** The state in a record may name queues. A hint has only the token. */
+const withRecord: Rule = (row, parent, name) => {
+  const job = jobInRecord(name, row);
+  if (job === null) return withJob(row, parent, name);
+  const state = parent.plan.renames.row(stateRowOf(dueKey(name, job.token), job));
+  parent.survey.addJob(state, job.valueBytes);
+  const queue = parent.plan.renames.queue(name);
+  const moved = { ...job, queue, stateBytes: state.value, state: jobStateIn(state.value) };
+  const value = state.value === job.stateBytes ? row.value : encodeRecord(moved);
+  return withQueue({ ...row, value }, parent, name);
+};
+
 const placeIn = (shard: number, row: Row): Placed => [
   shard,
   { ...row, key: placeKey(queueOfPlace(row.key) ?? "", movedTo(shard, tokenOfPlace(row.key))) },
@@ -105,10 +125,24 @@ export const hiddenRules: ReadonlyMap<string, Rule> = new Map(
     "queue/token": dropped,
     catalog: dropped,
     dates: toAll,
-    job: withJob,
+    job: withRecord,
+    "job-value": withQueue,
+    order: withQueue,
+    jobs(row, { plan }, name) {
+      const queue = plan.renames.queue(queueOfPrefix(name));
+      return [[shardIn(plan.layout, duePrefix(queue)), { ...row, key: queueListKey(queue) }]];
+    },
+    // A renamed queue may come before the place of an unfinished migration, so that migration begins again.
+    "job-migration": (row, parent, name) =>
+      toAll(
+        row.value.length === 0 ? row : { ...row, value: migrationRow(firstKey).value },
+        parent,
+        name,
+      ),
+    "job-history": dropped,
     taken: withJob,
     group: withState(() => jobGroupLanes),
-    steps: withState(() => ""),
+    steps: withQueue,
     series: byName,
     "series-page": byName,
     "series-levels": toAll,

@@ -239,7 +239,7 @@ class ParentSplit {
       this.#childOf(shard).add(rowOf(leased, revisions.revision, revisions.createRevision));
     } catch (error) {
       if (!(error instanceof SqliteError && error.isConstraint)) throw error;
-      const key = isHidden(row.key) ? "the id of a job" : `the key ${shownValue(row.key)}`;
+      const key = isHidden(row.key) ? "the name of a queue" : `the key ${shownValue(row.key)}`;
       this.#parent.survey.addProblem(
         `--rename-queue would use ${key} twice; choose a name that is not in use`,
       );

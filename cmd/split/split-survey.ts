@@ -64,11 +64,20 @@ export class SplitSurvey {
   }
 
   addKey(shard: number, row: Row): void {
-    const { layout } = this.#plan;
     this.#keyCounts[shard] = (this.#keyCounts[shard] ?? 0) + 1;
-    if (layout !== null) this.#weigh(shardKeyOf(row.key, layout.depth), row);
+    this.#weigh(row, { keys: 1, bytes: 0 });
+    if (this.#firstLayout !== null) this.#objects.add(row);
+    this.#checkJobs(row);
+  }
+
+  /** `state` is the key form of the job's state. A job counts as no key. */
+  addJob(state: Row, valueBytes: number): void {
+    this.#weigh(state, { keys: 0, bytes: valueBytes });
+    this.#checkJobs(state);
+  }
+
+  #checkJobs(row: Row): void {
     if (this.#firstLayout === null) return;
-    this.#objects.add(row);
     const part = partOfQueue(row);
     if (part !== null) this.#checkQueue(baseOfQueue(part.queue));
     const parted = partedChildText(row, this.#firstLayout);
@@ -83,15 +92,18 @@ export class SplitSurvey {
   }
 
   /** Small shard keys are forgotten. So a size is too low if the keys of its shard key are far apart. */
-  #weigh(shardKey: string, { key, value }: Row): void {
+  #weigh({ key, value }: Row, more: Size): void {
+    const { layout } = this.#plan;
+    if (layout === null) return;
+    const shardKey = shardKeyOf(key, layout.depth);
     let size = this.#shardKeys.get(shardKey);
     if (size === undefined) {
       if (this.#shardKeys.size >= shardKeysMax)
         this.#shardKeys = new Map(this.#largest(shardKeysMax / 8));
       this.#shardKeys.set(shardKey, (size = { keys: 0, bytes: 0 }));
     }
-    size.keys++;
-    size.bytes += key.length + value.length;
+    size.keys += more.keys;
+    size.bytes += key.length + value.length + more.bytes;
   }
 
   #largest(count: number): [string, Size][] {

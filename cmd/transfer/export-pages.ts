@@ -7,6 +7,7 @@
 
 import type { RowPage } from "../../server/domains/keys/range.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
+import type { Failure } from "../../server/store/failure.ts";
 import { StoreRefused } from "./batches.ts";
 
 const pageRowsMax = 1_000;
@@ -16,11 +17,15 @@ export interface ExportSource {
   /** Whether any of the nodes keeps a history. */
   readonly hasHistory: boolean;
   readonly prefix: string;
+  readonly withJobs: boolean;
   /** The revision that the user has asked for. */
   readonly revision: number | undefined;
   /** The revision of this shard in the cut that the export has chosen. */
   readonly chosen?: number | undefined;
 }
+
+const isOfOldNode = ({ code, detail }: Failure): boolean =>
+  code === "bad_request" && detail.includes("no parameter `jobs`");
 
 export class ExportPages {
   /** Whether pages of different revisions were read. */
@@ -44,10 +49,13 @@ export class ExportPages {
 
   /** Throws a `StoreRefused`. */
   async pageAfter(after: string | null): Promise<RowPage> {
-    const { store, prefix } = this.#source;
+    const { store, prefix, withJobs } = this.#source;
     const { revision } = this;
     const at = revision === undefined ? {} : { revision };
-    const page = await store.list({ prefix, after, limit: pageRowsMax, ...at });
+    const asked = { prefix, after, limit: pageRowsMax, ...at };
+    let page = await store.list({ ...asked, withJobs });
+    // A node of 1.4.0 rejects the parameter. In its cluster, jobs are keys.
+    if (!page.ok && isOfOldNode(page)) page = await store.list(asked);
     if (!page.ok) throw new StoreRefused(page);
     this.#first ??= page.revision;
     this.isMixed ||= page.revision !== this.#first;

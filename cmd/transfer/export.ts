@@ -1,5 +1,5 @@
 /**
- * `kv export`: prints all keys with a prefix as lines of JSON. Rows are read in pages, so memory is bounded.
+ * `kv export`: prints all keys with a prefix as lines of JSON, and each job as two keys. Rows are read in pages, so memory is bounded.
  * All pages of a shard are of one instant (`export-pages.ts`). Several shards are printed one after the other, and their
  * instants are a consistent cut (`export-cut.ts`). Boundaries in the first and the last line tell an import that the export is
  * whole (`export-boundaries.ts`).
@@ -7,6 +7,11 @@
 
 import { fstatSync } from "node:fs";
 import { shardOfKey, shardOfSelection } from "../../client/wire/shard-key.ts";
+import { sendOperation } from "../../server/api/operations/sending.ts";
+import {
+  jobHistoryRenewalMs,
+  keepJobHistory,
+} from "../../server/domains/jobs/history-operation.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import type { Status } from "../../server/store/store.ts";
 import { wholeNumber } from "../../node/config/flag-parsers.ts";
@@ -49,6 +54,7 @@ export const exportCommand = subcommand({
     },
     "skip-series": { help: "Export the keys although the prefix also has series" },
     "skip-deno-kv": { help: "Export the keys although there is a database of Deno KV" },
+    "skip-jobs": { help: "Leave out the jobs and schedules of queues" },
     ...keyspaceFlags,
     ...connectionFlags,
   },
@@ -61,6 +67,7 @@ export const exportCommand = subcommand({
     const skipped = {
       series: flags["skip-series"] === true,
       denoKv: flags["skip-deno-kv"] === true,
+      jobs: flags["skip-jobs"] === true,
     };
     const target = dataTargetOf(flags);
     let hasKeys = false;
@@ -109,6 +116,7 @@ async function runExport(
     statuses.some(({ features }) => features?.includes(feature) === true);
   const left = await leftOut(store, { target, prefix, has, skipped });
   const indexes = has("indexes") ? await indexesOf(store, prefix) : [];
+  if (hasHistory && !skipped.jobs) await keepJobs(stores, prefix);
   const needsCut = stores.length > 1 && revisions === undefined;
   const chosen = needsCut && after === undefined ? await cutOf(stores, prefix) : undefined;
   const cut = chosen?.revisions;
@@ -122,6 +130,7 @@ async function runExport(
         store: shard,
         prefix,
         hasHistory,
+        withJobs: !skipped.jobs,
         revision: asked?.[at],
         chosen: cut?.[at],
       }),
@@ -208,6 +217,17 @@ async function storesToExport(
   return found.stores.slice(after === undefined ? 0 : shardOfKey(after, layout));
 }
 
+/**
+ * Lets the history keep the changes of jobs until this process ends. A standby or a node of 1.4.0 rejects the request. That matters
+ * only if a queue changes, and a page reports it then.
+ */
+async function keepJobs(stores: readonly RemoteStore[], prefix: string): Promise<void> {
+  const ask = () =>
+    Promise.all(stores.map((store) => sendOperation(store, keepJobHistory, { prefix })));
+  setInterval(() => void ask(), jobHistoryRenewalMs).unref();
+  await ask();
+}
+
 const keepsHistory = ({ limits }: Partial<Status>): boolean =>
   (limits?.["historyBytesMax"] ?? 0) > 0;
 
@@ -227,6 +247,11 @@ async function stopped(
 ): Promise<StartError> {
   const code = exitCodeOf(failure);
   const done = `${counted(count, "key was", "keys were")} exported`;
+  if (failure.field === "jobs") {
+    if (count > 0) await write(process.stdout, incompleteLine);
+    const advice = "export again without --revision and --after, or add --skip-jobs";
+    return new StartError(`${message.replace(/; [^;]*$/, "")}; ${advice}`, exitCodes.refused);
+  }
   if (failure.code === "compacted" && count > 0) {
     await write(process.stdout, incompleteLine);
     const nodes =

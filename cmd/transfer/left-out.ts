@@ -12,6 +12,7 @@ import { hasDenoKeys } from "./deno-import.ts";
 export interface Skipped {
   readonly series: boolean;
   readonly denoKv: boolean;
+  readonly jobs: boolean;
 }
 
 interface Selection {

@@ -2,6 +2,7 @@
 
 import { duePrefixOf, mayBeOfJob } from "./commands/job-rows.ts";
 import type { KeyRange } from "./commands/key-range.ts";
+import { JobListing } from "./jobs/job-listing.ts";
 import { JobView } from "./jobs/job-view.ts";
 import type { CountResult, Query, QueryResult } from "./commands/command.ts";
 import { resultBytesMax } from "./commands/transaction.ts";
@@ -15,8 +16,12 @@ import { seriesNamesIn } from "./series/series-names.ts";
 import { lookUpSeries } from "./series/series-reading.ts";
 import { IndexView, readsIndex } from "./indexes/index-view.ts";
 
+export const listsJobs = (query: Query): boolean =>
+  query.type === "list" && query.withJobs === true;
+
 /** Whether the query may read the key form of a job. */
 export function readsJobs(query: Query): boolean {
+  if (listsJobs(query)) return true;
   if (query.type === "list" || query.type === "count") return duePrefixOf(query.range) !== null;
   return query.type === "get" ? mayBeOfJob(query.key) : query.type === "transaction";
 }
@@ -35,9 +40,10 @@ export function answerQuery(
   revision: Index,
   timer?: ReadTimer,
 ): QueryResult {
-  const jobs = readsJobs(query) && query.type !== "count" ? new JobView(stored) : stored;
+  const hasView = readsJobs(query) && query.type !== "count" && !listsJobs(query);
+  const jobs = hasView ? new JobView(stored) : stored;
   const state = readsIndex(query) ? new IndexView(stored) : jobs;
-  const shown = rowsShownBy(query, state);
+  const shown = rowsShownBy(query, listsJobs(query) ? new JobListing(stored) : state);
   const reader = timer?.timed(shown) ?? shown;
   // An empty overlay has the other parts of `Rows`, which a transaction needs.
   const rows = reader === state ? state : Object.assign(new Overlay(state), reader);

@@ -15,8 +15,8 @@ export interface WaitingTake {
   readonly end: (hasJob: boolean) => void;
 }
 
-/** The replica with the queues. Its reads check no rights, so they serve only to read the hidden rows of jobs. */
-export interface JobReplica extends Pick<Store, "get" | "list"> {
+/** The replica with the queues. It checks no rights, so it serves only for the hidden rows of jobs. */
+export interface JobReplica extends Pick<Store, "get" | "list" | "transact"> {
   readonly waitingTakes: { add(queue: string, waitMs: number): WaitingTake | null };
   /** Missing until the replica has a state. */
   readonly queueListeners?: QueueListeners | undefined;

@@ -92,6 +92,8 @@ export interface ListRowsOptions extends ReadOptions, RowSelection {
   /** Lowers `listBytesMax` for this page. */
   readonly bytesMax?: number;
   readonly keysOnly?: boolean;
+  /** Also lists two keys for each job. Only without `reverse`. */
+  readonly withJobs?: boolean;
   /** Keys that contain this text after `prefix` are grouped. Each group is one of `prefixes`. */
   readonly delimiter?: string;
   /**

@@ -33,6 +33,7 @@ import {
   type BesideBackup,
   type HistoryStore,
 } from "../../server/state/history/port.ts";
+import { hasGapsInHistory } from "../../server/state/jobs/job-history.ts";
 import type { RowChanged } from "../../server/state/port/changes.ts";
 import { isHidden } from "../../server/state/rows/hidden-rows.ts";
 import type { StateMachine } from "../../server/state/port/port.ts";
@@ -213,9 +214,8 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
   wantsRow(key: string, { revision }: RowRevisions): boolean {
     if (!this.#isRecording || revision > this.#lastApplied) return false;
     const generation = this.#generation;
-    if (generation !== null && revision > generation.after && !generation.touched.mayHave(key)) {
-      return false;
-    }
+    const isInGeneration = generation !== null && revision > generation.after;
+    if (isInGeneration && !generation.touched.mayHave(key) && !hasGapsInHistory(key)) return false;
     const isLarge = this.#entry.keptBytes >= this.#options.limits.historyTurnBytes;
     if (!isLarge || revision > this.#flushedIndex || this.#touchedUnflushed.has(key)) return true;
     this.#entry.owed.set(key, revision);
@@ -242,7 +242,7 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
 
   touched(row: Row): void {
     const { key, revision } = row;
-    // Hidden rows are not read at a revision, and leases are renewed all the time.
+    // The deadlines of hidden rows are not read at a revision, and leases are renewed all the time.
     if (isHidden(key)) return;
     // A row that the entry has written has the old row beside its change.
     if (revision <= this.#lastApplied) {

@@ -59,7 +59,7 @@ scenario("a repeated import adds only the jobs that are missing", async (scope) 
   await must(await jobs.take(), "the job is due").finish();
   for (const command of ["$kv import jobs", "cat jobs | $kv import --replace"]) {
     assert.match(await run(`${command} --prefix b`), /^0 .*1 job was skipped/s);
-    assert.equal([(await jobs.status()).due, (await keysOf("bonce/job/")).length], [299, 299]);
+    assert.equal([(await jobs.status()).due, (await keysOf("bonce/job/")).length], [299, 0]);
   }
   assert.match(await run("$kv export bonce/ > copy"), "(598 keys)");
   assert.match(await run("$kv import jobs --prefix b --again"), /^0 imported 2 keys/);

@@ -30,14 +30,11 @@ for (const [how, shiftMs] of [
         (await target.run(`${copy}; $kv job show mail`)).out,
         "imported 6 keys\n2 due, 1 later\n",
       );
-      const jobs = [...target.store.rows.keys()]
-        .filter((key) => key.startsWith("mail/due/"))
-        .sort();
+      using to = connect(`127.0.0.1:${target.port}`, { discover: false });
+      const jobs = await Array.fromAsync(to.keys({ prefix: "mail/due/" }));
       const restsMs = jobs.map((key) => Number(/\d+/.exec(key)?.[0]) - target.store.timeMs);
       assert.equal(restsMs, [-2_000, -1_000, hourMs - 2_000]);
-      const revisionOf = (key = ""): number => target.store.rows.get(key)?.revision ?? 0;
-      const value = [...target.store.rows.keys()].findLast((key) => key.startsWith("mail/job/"));
-      assert.ok(revisionOf(jobs[0]) > revisionOf(value), "a job is stored after its value");
+      assert.is(await to.count({ prefix: "mail/job/" }), 0, "each value has joined its job");
 
       target.store.timeMs += 1_000;
       const again = await target.run(`${copy}; $kv job show mail`);

@@ -250,6 +250,7 @@ class Trial {
       case "appendStep":
       case "migrateJobs":
       case "moveJob":
+      case "keepJobHistory":
         throw new Error("no case has jobs");
       case "holdDates":
       case "resumeDates":

@@ -290,6 +290,7 @@ const operationNeeds: {
   finishJob: onJobs,
   appendStep: onJobs,
   migrateJobs: one("admin"),
+  keepJobHistory: one("admin"),
   holdDates: one("admin"),
   resumeDates: one("admin"),
   // Requests cannot contain these. `SessionPort` makes them, and has needs of its own.

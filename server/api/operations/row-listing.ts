@@ -112,6 +112,7 @@ type ListingValues = ValuesOf<typeof listingFields & typeof countingFields> &
   RecencyValues & {
     readonly selection?: RowSelection;
     readonly delimiter?: string | undefined;
+    readonly jobs?: boolean | undefined;
   };
 
 export async function rowsAnswer(
@@ -125,6 +126,8 @@ export async function rowsAnswer(
   if (values.count === true) return countAnswer(store, read, values);
   if (values.partial !== undefined)
     return badRequest("`partial` has no effect without `count`; remove it", "partial");
+  if (values.jobs === true && reverse)
+    return badRequest("`jobs` lists only in ascending order; remove `reverse`", "reverse");
   const part = listedPartOf({ ...selection, cursor, limit: limit ?? listRowsDefault });
   if (!part.ok) return part;
   const bytesMax = pageBytesIn(head);
@@ -135,6 +138,7 @@ export async function rowsAnswer(
     keysOnly: keys,
     reverse,
     ...(delimiter !== undefined && { delimiter }),
+    ...(values.jobs === true && { withJobs: true }),
     ...(bytesMax !== undefined && { bytesMax }),
   };
   // A stream has no default limit: the client reads as many rows as it wants.
@@ -176,7 +180,7 @@ async function countAnswer(
 ): Promise<HttpAnswer | Failure> {
   const { partial: isPartial = false, cursor: from } = values;
   const given: Record<string, unknown> = { ...values, cursor: isPartial ? undefined : from };
-  const odd = [...Object.keys(listingFields), "delimiter"].find(
+  const odd = [...Object.keys(listingFields), "delimiter", "jobs"].find(
     (name) => given[name] !== undefined,
   );
   if (odd !== undefined)

@@ -32,6 +32,7 @@ import {
   ttlHelp,
   waitHelp,
 } from "./fields.ts";
+import { keepJobHistory } from "./history-operation.ts";
 import { jobsOf } from "./job-queues.ts";
 import { lookupCommands } from "./lookup-commands.ts";
 import { lookupOperations } from "./lookup-operations.ts";
@@ -246,6 +247,7 @@ export const jobDeclarations: readonly Declaration[] = [
     onShardOfQueue,
   ),
   schedulesCommand,
+  keepJobHistory,
   ...[finishJob, ...jobBatchOperations].map(onShardOfQueue),
   { ...otherPaths("due"), pattern: "/v1/jobs/:queue{[^/]*}/due/*" },
   { ...otherPaths("take"), pattern: "/v1/jobs/:queue{[^/]*}/take/*" },

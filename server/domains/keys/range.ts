@@ -5,6 +5,7 @@
  *     GET, Accept: application/x-ndjson      all rows as a stream, one in a line
  *     GET ?revision=N                        the rows as they were at that revision
  *     GET ?revisions=N,N,…                   the rows of each shard as they were at its revision
+ *     GET ?jobs                              the rows, and the key form of jobs
  *     GET ?count                             only their number
  *     GET ?count&partial                     the number of some of them, with a `cursor` if there may be more
  *     DELETE                                 deletes them, in one log entry
@@ -14,7 +15,7 @@ import * as v from "valibot";
 import { shardOfRevision } from "../../../client/wire/shard-key.ts";
 import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
-import { lengthField } from "../../api/operations/common-fields.ts";
+import { booleanField, lengthField } from "../../api/operations/common-fields.ts";
 import type { Arrived } from "../../api/operations/operation.ts";
 import { allField, unclearDeletion } from "../../api/operations/whole-deletion.ts";
 import { defaultLimits } from "../../limits.ts";
@@ -79,6 +80,10 @@ const listQuery = {
   ),
   ...listingFields,
   delimiter: v.optional(delimiterField),
+  jobs: optionalField(
+    booleanField,
+    "Also lists each job and schedule as the two keys that an export has. At a `revision`, a queue that has changed since needs `POST /v1/job-history` before.",
+  ),
   ...countingFields,
 };
 

@@ -5,12 +5,21 @@ import { index, type Index } from "../../raft/entry.ts";
 import type { Query, QueryResult } from "../../state/commands/command.ts";
 import { PastRows, versionsOf, type PastSources } from "../../state/history/past-rows.ts";
 import { HistoryUnreadable } from "../../state/history/port.ts";
+import { listsJobs } from "../../state/answer-query.ts";
+import { JobsUnknown, requireJobsAt } from "../../state/jobs/job-history.ts";
+import { JobListing } from "../../state/jobs/job-listing.ts";
 import type { KeyVersion } from "../../state/port/changes.ts";
 import { count, list } from "../../state/keys/listing.ts";
 import type { StateMachine } from "../../state/port/port.ts";
 import { rowsShownBy } from "../../state/rows/past-dates.ts";
 import type { ReadTimer } from "../../state/rows/rows.ts";
-import { staleFailure, type Failure, type Result } from "../../store/failure.ts";
+import {
+  badRequest,
+  shownValue,
+  staleFailure,
+  type Failure,
+  type Result,
+} from "../../store/failure.ts";
 import type { KeyHistoryAnswer } from "../../store/store.ts";
 import type { ReadMeta } from "../../store/options.ts";
 import { notYet, unreadableHistory } from "./failures.ts";
@@ -52,7 +61,10 @@ export function lookUpAt(
   revision: number,
 ): Result<{ readonly answer: QueryResult }> {
   return readAt(node, revision, (sources) => {
-    const past = new PastRows(sources, index(revision));
+    const keys = new PastRows(sources, index(revision));
+    const past = listsJobs(query)
+      ? new JobListing(keys, (queue) => requireJobsAt(sources.newest, queue, revision))
+      : keys;
     // The later pages of a list name the revision of its first page. An earlier state keeps the keys that it had.
     const shown = revision === node.machine.applied.appliedIndex ? rowsShownBy(query, past) : past;
     const rows = node.timer?.timed(shown) ?? shown;
@@ -93,10 +105,18 @@ function readAt<T extends object>(
   try {
     return { ok: true, ...machine.readRows((newest) => read({ newest, history, timeMs, timer })) };
   } catch (error) {
+    if (error instanceof JobsUnknown) return unknownJobs(error.queue, revision);
     if (!(error instanceof HistoryUnreadable)) throw error;
     return revision < history.floor ? compacted(revision, history.floor) : unreadableHistory;
   }
 }
+
+const unknownJobs = (queue: string, revision: number): Failure =>
+  badRequest(
+    `the jobs of the queue ${shownValue(queue)} have changed since revision ${revision}, and the history does not have them; ` +
+      "a new run of kv export, version 2.0 or later, keeps them",
+    "jobs",
+  );
 
 function compacted(revision: number, oldestRevision: number): Failure {
   const detail =

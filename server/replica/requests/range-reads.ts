@@ -97,12 +97,12 @@ export class RangeReads {
   async list(options: ListRowsOptions): Promise<ListAnswer> {
     const { limits } = this.#options;
     const { after = null, limit = limits.listRowsDefault, delimiter, prefix = "" } = options;
-    const { keysOnly = false, reverse = false, signal, earlyEnd } = options;
+    const { keysOnly = false, reverse = false, withJobs = false, signal, earlyEnd } = options;
     const invalid = this.#invalidLimit(limit);
     if (invalid !== null) return invalid;
     const bytesMax = Math.min(limits.listBytesMax, options.bytesMax ?? Infinity);
     const groups = delimiter === undefined ? null : { prefix, delimiter };
-    const shape = { after, reverse, limit, keysOnly, bytesMax, groups };
+    const shape = { after, reverse, limit, keysOnly, bytesMax, groups, withJobs };
     const query = { type: "list", range: rangeOf(options), ...shape } as const;
     if (earlyEnd === undefined && readsIndex(query)) return this.#firstPageWithRows(options);
     return this.#inSlot(

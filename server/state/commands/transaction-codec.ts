@@ -75,6 +75,7 @@ const operationCodes = [
   "appendStep",
   "migrateJobs",
   "moveJob",
+  "keepJobHistory",
 ] as const;
 
 // ------------------------------------------------------------------ writing
@@ -265,6 +266,7 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
     case "holdDates":
     case "resumeDates":
     case "migrateJobs":
+    case "keepJobHistory":
       return;
     default:
       unreachable(op);
@@ -491,6 +493,7 @@ function readOperation(reader: Reader): TransactionOperation | null {
     case "holdDates":
     case "resumeDates":
     case "migrateJobs":
+    case "keepJobHistory":
       return { op };
     default:
       return unreachable(op);

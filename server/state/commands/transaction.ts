@@ -242,6 +242,8 @@ export type TransactionOperation =
   /** Puts or deletes the row `heldDatesKey`, with the result of a put or a delete. */
   | { readonly op: "holdDates" | "resumeDates" }
   | JobOperation
+  /** See `jobs/job-history.ts`. It has the result of a delete. */
+  | { readonly op: "keepJobHistory" }
   | AppendStepOperation;
 
 export type JobOperation =

@@ -22,6 +22,7 @@ import {
 } from "../commands/job-rows.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
 import type { NewRow, Rows } from "../rows/rows.ts";
+import { jobHistoryKey } from "./job-history.ts";
 import { isJobState, jobInKeys } from "./job-migration.ts";
 import { JobObservers } from "./job-observers.ts";
 import { movedJob, recordKeyOf, tokenInRecord, type Job, type QueuedJob } from "./job-record.ts";
@@ -43,6 +44,7 @@ export class JobKeys extends JobView {
   #parts: { readonly table: JobTable; readonly observers: JobObservers } | null = null;
   /** The jobs whose state was deleted, by the key of their record. */
   #leaving: Map<string, Job> | null = null;
+  #hiddenRows: Rows | null = null;
 
   constructor(rows: Rows, entry: JobEntry) {
     super(rows);
@@ -50,10 +52,17 @@ export class JobKeys extends JobView {
     this.#entry = entry;
   }
 
+  /** The rows for records and orders. */
+  get #hidden(): Rows {
+    const { unwatched } = this.#entry;
+    return (this.#hiddenRows ??= unwatched.revisions(jobHistoryKey) ? this.#rows : unwatched);
+  }
+
   get #open(): { readonly table: JobTable; readonly observers: JobObservers } {
     if (this.#parts !== null) return this.#parts;
     const observers = new JobObservers(this, this.#entry.revision);
-    const table = new JobTable({ rows: this.#rows, ...this.#entry, observer: observers });
+    const entry = { revision: this.#entry.revision, unwatched: this.#hidden };
+    const table = new JobTable({ rows: this.#rows, ...entry, observer: observers });
     return (this.#parts = { table, observers });
   }
 
@@ -113,7 +122,7 @@ export class JobKeys extends JobView {
     super.put(row, revision);
     // The hint lets a later put of the value find this state.
     const hint = { key, value: new TextEncoder().encode(token), contentType: null };
-    if (!this.#adopt(queue, token)) this.#entry.unwatched.put(hint, revision);
+    if (!this.#adopt(queue, token)) this.#hidden.put(hint, revision);
     return before;
   }
 
@@ -131,7 +140,7 @@ export class JobKeys extends JobView {
       return before;
     }
     const before = super.put(row, revision);
-    const hint = this.#entry.unwatched.get(recordKeyOf(queue, id));
+    const hint = this.#hidden.get(recordKeyOf(queue, id));
     if (hint !== null) this.#adopt(queue, tokenInRecord(hint));
     return before;
   }
@@ -165,9 +174,8 @@ export class JobKeys extends JobView {
     else if (job !== null) this.#removeJob(job);
     else {
       super.remove(key, why);
-      const hint = place && this.#entry.unwatched.get(record);
-      if (place && hint?.value.length === tokenOf(place).length)
-        this.#entry.unwatched.remove(record);
+      const hint = place && this.#hidden.get(record);
+      if (place && hint?.value.length === tokenOf(place).length) this.#hidden.remove(record);
     }
     return before;
   }

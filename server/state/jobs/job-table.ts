@@ -2,7 +2,8 @@
  * # Jobs in the state machine
  *
  * A job is one record (`job-record.ts`), and has a token in the order of its queue (`job-order.ts`). Both are hidden rows, so
- * hashes, snapshots, backups and standbys have them without knowing them. They are in no history and no watch.
+ * hashes, snapshots, backups and standbys have them without knowing them. They are in no watch, and in the history only during an export
+ * (`job-history.ts`).
  *
  *     putJob, nextJobs, finishJob, … ──► job-moves.ts ──┐
  *                                                       ├─► JobTable.change ─► record, order, group, observers

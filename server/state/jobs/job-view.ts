@@ -3,13 +3,14 @@
  * read it. So the nodes need no second way to read jobs during a hold or a migration.
  *
  * Only a read of one such key, and a range within `QUEUE/due/`, show jobs. A wider list shows none, because no watch would
- * report their changes.
+ * report their changes. An export asks for them (`job-listing.ts`).
  */
 
 import {
   duePrefixOf,
   jobOfKey,
   jobOfValueKey,
+  jobValueKey,
   leaseLane,
   mayBeOfJob,
 } from "../commands/job-rows.ts";
@@ -17,12 +18,12 @@ import { compareKeys, type KeyRange } from "../commands/key-range.ts";
 import { noBytes, type Row, type RowRevisions } from "../commands/row.ts";
 import { RowsLayer } from "../rows/rows-layer.ts";
 import { mergeRows, type RowChange, type Rows, type ScanOptions } from "../rows/rows.ts";
-import type { TokenRange } from "./job-order.ts";
+import type { JobOrder, TokenRange } from "./job-order.ts";
 import type { Job } from "./job-record.ts";
 import { queueListPrefix } from "./job-table.ts";
 import { StoredJobs } from "./stored-jobs.ts";
 
-const queueOfPrefix = (prefix: string): string => prefix.slice(0, -"/due/".length);
+export const queueOfPrefix = (prefix: string): string => prefix.slice(0, -"/due/".length);
 
 /** The part of a range that is within the queue with this `duePrefix`. */
 function tokensIn(prefix: string, { start, end }: KeyRange, last = leaseLane): TokenRange {
@@ -42,6 +43,12 @@ export const stateRowOf = (key: string, { stateBytes: value, revision }: Job): R
   revision,
   createRevision: revision,
 });
+
+export function valueRowOf(stored: StoredJobs, job: Job, hasValue: boolean): Row {
+  const { queue, id, contentType, createRevision } = job;
+  const [key, value] = [jobValueKey(queue, id), hasValue ? stored.valueOf(job) : noBytes];
+  return { key, value, contentType, revision: createRevision, createRevision };
+}
 
 export class JobView extends RowsLayer {
   #stored: StoredJobs | null = null;
@@ -74,9 +81,7 @@ export class JobView extends RowsLayer {
         job.dueMs === place.dueMs && job.lane === place.lane && job.ordinal === place.ordinal;
       return isThere ? stateRowOf(key, job) : null;
     }
-    const { contentType, createRevision } = job;
-    const value = hasValue ? this.stored.valueOf(job) : noBytes;
-    return { key, value, contentType, revision: createRevision, createRevision };
+    return valueRowOf(this.stored, job, hasValue);
   }
 
   override scan(range: KeyRange, options: ScanOptions): Iterable<Row> {
@@ -99,31 +104,9 @@ export class JobView extends RowsLayer {
   *#statesIn(
     prefixes: Iterable<string>,
     range: KeyRange,
-    { reverse, keysOnly, indexOnly }: ScanOptions,
+    options: ScanOptions,
   ): Generator<RowChange> {
-    for (const prefix of prefixes) {
-      const queue = queueOfPrefix(prefix);
-      for (const token of this.#tokensOf(queue, tokensIn(prefix, range), reverse)) {
-        const key = prefix + token;
-        const job = indexOnly === true ? null : this.stored.withToken(queue, token);
-        const row = job === null ? keyAlone(key) : stateRowOf(key, job);
-        yield [key, keysOnly ? { ...row, value: noBytes } : row];
-      }
-    }
-  }
-
-  *#tokensOf(queue: string, { start, end }: TokenRange, reverse: boolean): Generator<string> {
-    const order = this.stored.orderOf(queue);
-    if (reverse) {
-      for (let last; (last = order.last({ start, end })) !== null; end = last) yield last;
-      return;
-    }
-    for (let count = 2; ; count = pageTokensMax) {
-      const tokens = order.first({ start, end }, count);
-      yield* tokens;
-      if (tokens.length < count) return;
-      start = `${tokens.at(-1)} `;
-    }
+    for (const prefix of prefixes) yield* statesIn(this.stored, prefix, range, options);
   }
 
   /** The number of records in a range, which a count of its keys lacks. A range in `leaseLane` counts taken jobs. */
@@ -138,3 +121,36 @@ export class JobView extends RowsLayer {
 
 const keyAlone = (key: string): Row =>
   ({ key, value: noBytes, contentType: null, revision: 0, createRevision: 0 }) as Row;
+
+/** The states of the queue with this `duePrefix`, which must have keys in the range. */
+export function* statesIn(
+  stored: StoredJobs,
+  prefix: string,
+  range: KeyRange,
+  { reverse, keysOnly, indexOnly }: ScanOptions,
+): Generator<RowChange> {
+  const queue = queueOfPrefix(prefix);
+  for (const token of tokensOf(stored.orderOf(queue), tokensIn(prefix, range), reverse)) {
+    const key = prefix + token;
+    const job = indexOnly === true ? null : stored.withToken(queue, token);
+    const row = job === null ? keyAlone(key) : stateRowOf(key, job);
+    yield [key, keysOnly ? { ...row, value: noBytes } : row];
+  }
+}
+
+function* tokensOf(
+  order: JobOrder,
+  { start, end }: TokenRange,
+  reverse: boolean,
+): Generator<string> {
+  if (reverse) {
+    for (let last; (last = order.last({ start, end })) !== null; end = last) yield last;
+    return;
+  }
+  for (let count = 2; ; count = pageTokensMax) {
+    const tokens = order.first({ start, end }, count);
+    yield* tokens;
+    if (tokens.length < count) return;
+    start = `${tokens.at(-1)} `;
+  }
+}

@@ -252,6 +252,8 @@ class Trial {
     // A job frees its space only after its last step. Its children are new jobs.
     const has = (op: TransactionOperation["op"]) => this.#done.some((each) => each.op === op);
     if (has("appendStep") && !has("putJob")) return "neutral";
+    // An export may precede the deletion that frees space.
+    if (has("keepJobHistory")) return "neutral";
     if (rowGrowth > 0) return purposeOfGrowth(changes, rowGrowth);
     // Without its key, such a transaction is a read, and needs no space.
     if (this.#reads && !this.#writes && keptBytes > 0) return "adds";

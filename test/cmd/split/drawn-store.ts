@@ -94,6 +94,7 @@ export class DrawnStore {
     if (seed % 2 === 0) this.#runOnAll(written({ op: "holdDates" }));
     // One step cannot build an index of so many keys.
     for (let at = 0; at < 150; at++) this.#runOnAll(written(put(`many/${at}`, { n: at % 7 })));
+    this.#runOnAll(written({ op: "keepJobHistory" }));
     this.#runOnAll(written(put("mail/plain", "no part of the queue")));
   }
 
@@ -178,7 +179,7 @@ export class DrawnStore {
       keysIfFailed: [`${queue}/lost`],
       ...(isInJobGroupLane(lane) && { group: "g", groupMax: 2 }),
     });
-    const value = { value: utf8Bytes(token), contentType: null };
+    const value = { value: utf8Bytes(token.repeat(random.pick([1, 200]))), contentType: null };
     shard.run(written({ op: "putJob", queue, token, state, ...value }));
     const operation = random.pick<TransactionOperation>([
       put(concurrencyKey(queue), { max: 2 + random.below(2) }),

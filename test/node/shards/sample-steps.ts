@@ -38,7 +38,11 @@ async function finishChild(kv: Client, [, children]: QueueNames): Promise<void> 
 export async function fillSteps(source: Client, names = usualNames) {
   await source.jobs(names[0]).add("", { id: "parent", keepResult: "1h" });
   await source.jobs(names[0]).signal("parent", "early", 7);
-  await working(source, names, "source", () => finishChild(source, names));
+  await working(source, names, "source", async () => {
+    await finishChild(source, names);
+    // A worker that stops earlier gives the parent back.
+    while ((await source.jobs(names[0]).get("parent"))?.state !== "delayed");
+  });
   return async (kv: Client, copied = names): Promise<void> => {
     const result = await working(kv, copied, "copy", async () => {
       await finishChild(kv, copied);

@@ -80,6 +80,7 @@ const ofShardOne: Record<string, readonly [request: string, body?: Body]> = {
   deleteBelowInBase: ["DELETE /v1/unstorage/cart%2Fada/:"],
   list: ["GET /v1/kv?start=cart/ada/1&end=cart/ada/5"],
   deleteRange: ["DELETE /v1/kv?prefix=cart//ada/"],
+  keepJobHistory: ["POST /v1/job-history?prefix=cart/ada/"],
   transact: ["POST /v1/txn", { else: [{ op: "range", prefix: "cart/ada/" }] }],
   writeBatch: ["POST /v1/batch", batch([["delete", "cart/ada"]])],
   callBatch: [

@@ -49,13 +49,16 @@ export const observersOf = (indexed: IndexedJobs, rows: Rows): JobObservers => (
 /** The rows of one entry, which keep the index. Call `finish` after the last change. */
 export class IndexedJobs extends RowsLayer {
   readonly #rows: Rows;
+  readonly #unwatched: Rows;
   readonly #rules: KeyedRules;
   readonly #observers: JobObservers;
   /** The keys in the index whose jobs have lost their state. Most of these jobs get another state, and a replaced row costs less than a new one. */
   #removed: Set<string> | null = null;
 
-  constructor(rows: Rows, rules: KeyedRules) {
+  /** The hints are written to `unwatched`, because no history needs them. */
+  constructor(rows: Rows, rules: KeyedRules, unwatched: Rows) {
     super(rows);
+    this.#unwatched = unwatched;
     this.#rows = rows;
     this.#rules = rules;
     this.#observers = rules.observersOf(this, rows);
@@ -94,7 +97,7 @@ export class IndexedJobs extends RowsLayer {
     const key = recordKeyOf(job.queue, job.id);
     this.#removed?.delete(key);
     const value = tokenBytes(row.key, duePrefix(job.queue).length);
-    this.#rows.put({ key, value, contentType: null }, revision);
+    this.#unwatched.put({ key, value, contentType: null }, revision);
     return before;
   }
 
@@ -133,7 +136,7 @@ export class IndexedJobs extends RowsLayer {
     steps?.finish(revision);
     jobGroups?.finish(revision);
     dormant?.release(revision);
-    for (const key of this.#removed ?? []) this.#rows.remove(key);
+    for (const key of this.#removed ?? []) this.#unwatched.remove(key);
   }
 }
 

@@ -22,7 +22,7 @@ import { removePages } from "../../jobs/step-pages.ts";
 
 export interface KeyedRules {
   /** The rows that keep the index of jobs during one entry. Null if there is no index. */
-  readonly indexed: (rows: Rows, rules: KeyedRules) => IndexedJobs | null;
+  readonly indexed: (rows: Rows, rules: KeyedRules, unwatched: Rows) => IndexedJobs | null;
   readonly observersOf: typeof observersOf;
   /** Whether the index treats a key with such a token as a job. */
   readonly isIndexed: (parts: Omit<TokenParts, "id">) => boolean;
@@ -54,7 +54,7 @@ export interface JobEntry {
 }
 
 export const keyedRules: KeyedRules = {
-  indexed: (rows, rules) => new IndexedJobs(rows, rules),
+  indexed: (rows, rules, unwatched) => new IndexedJobs(rows, rules, unwatched),
   observersOf,
   isIndexed: () => true,
   stateIn: jobStateIn,
@@ -73,7 +73,7 @@ export const keyedRules: KeyedRules = {
 const ordinalsOf = new WeakMap<JobScope, JobOrdinals>();
 
 export const jobRulesOf = (rules: KeyedRules): JobRules => ({
-  layerOf: (rows) => rules.indexed(rows, rules),
+  layerOf: (rows, { unwatched }) => rules.indexed(rows, rules, unwatched),
   hasToken: (rows, queue, token) =>
     rows.revisions(dueKey(queue, tokenAfterRelease(rows, queue, token))) !== null,
   finishesFirst: rules.finishesFirst,

@@ -35,6 +35,7 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   keysBelowInBase: { right: reads },
   deleteBelowInBase: { right: writes },
   list: { right: reads, query: prefix },
+  keepJobHistory: { right: reads, query: prefix },
   deleteRange: { right: writes, query: prefix },
   transact: { right: writes, body: { then: [{ op: "delete", key: own }] } },
   writeBatch: { right: writes, body: `[["delete","${own}"]]\n`, headers: batch },

@@ -8,7 +8,7 @@ import type { Command } from "../../../../server/state/commands/command.ts";
 import type { Row } from "../../../../server/state/commands/row.ts";
 import { rulesIn } from "../../../../server/state/rules.ts";
 import { execute } from "../../../../server/state/keys/execute.ts";
-import { recordKeyOf } from "../../../../server/state/jobs/job-record.ts";
+import { jobGroupKeyOf } from "../../../../server/state/jobs/job-groups.ts";
 import { prefixRange } from "../../../../server/state/commands/key-range.ts";
 import {
   transactionOf,
@@ -424,7 +424,7 @@ test("the index of jobs takes no room in the history, but a listing that keeps r
   const scene = new Scene({ watchChangesMax: 2 });
   const heard: string[] = [];
   scene.watches.followers.add({ changed: (key) => void heard.push(key), replaced() {} });
-  const keys = ["1", "2"].map((id) => recordKeyOf("mail", id));
+  const keys = ["1", "2"].map((id) => jobGroupKeyOf("mail", id));
   scene.apply(put("a"), ...keys.map((key) => put(key)), ...keys.map(remove));
   assert.equal(await scene.open(all, 10).read(), ["11 put a=a"]);
   assert.equal(heard, ["a", ...keys, ...keys]);
