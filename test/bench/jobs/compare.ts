@@ -15,7 +15,6 @@ import { cpus } from "node:os";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { connect } from "../../../client/client.ts";
-import { must } from "../../../server/base/assert.ts";
 import { kvExecutable } from "../cluster.ts";
 import { kvLogin, originAt } from "../deployed/access.ts";
 import { Deployment, deploymentFlags, startThreeNodes } from "../deployed/deployment.ts";
@@ -37,9 +36,7 @@ const { values: flags } = parseArgs({
     redis: { type: "string", default: "redis-server" },
     /** The numbers of calls of `add` that are under way, and of jobs that the worker does at a time. */
     concurrency: { type: "string", default: "1,64" },
-    /** The options of the client of kv. Default: `sharedRevisions,default`, and `default` with `--deployed`. */
-    clients: { type: "string" },
-    /** Numbers of groups, such as 1,200. Each is a further case for this build, with the default options. */
+    /** Numbers of groups, such as 1,200. Each is a further case for each build. */
     groups: { type: "string" },
     /** A number of jobs that sleep in another queue. It is a further case for this build, on nodes of its own. */
     sleeping: { type: "string" },
@@ -61,11 +58,6 @@ const concurrencies = flags.concurrency.split(",").map(Number);
 const syncMs = Number(flags["sync-ms"]);
 if (!(syncMs >= 0)) throw new Error("--sync-ms is a number of milliseconds, such as 2");
 const deployment = flags.deployed ? new Deployment(Number(flags.results)) : undefined;
-const clients = (flags.clients ?? (flags.deployed ? "default" : "sharedRevisions,default")).split(
-  ",",
-);
-if (clients.some((kind) => kind !== "sharedRevisions" && kind !== "default"))
-  throw new Error("--clients is sharedRevisions, default, or both with a comma between them");
 
 type Pace = Pick<JobLoad, "concurrency" | "seconds" | "perSecond">;
 type Subject = Omit<JobLoad, "packages" | keyof Pace> & { readonly name: string };
@@ -87,19 +79,23 @@ async function newDisk(): Promise<string> {
   return disk.directory;
 }
 
-/** Starts three nodes. Returns a subject for each kind of client. */
+/** Starts three nodes. Returns a subject without groups, and one for each number of groups. */
 async function startKv(name: string, version: KvVersion): Promise<Subject[]> {
   const directories = syncMs > 0 ? [await newDisk(), await newDisk(), await newDisk()] : [];
   const cluster = await startThreeNodes(version, deployment, directories);
-  return clients.map((kind): Subject => ({
-    name: `${name}, ${kind}`,
+  const plain: Subject = {
+    name,
     store: "kv",
-    sharesRevisions: kind === "sharedRevisions",
     client: version.client,
     access: cluster.access,
     ports: cluster.nodes.map(({ httpPort }) => httpPort),
     processIds: cluster.nodes.map(({ process: { pid = 0 } }) => pid),
-  }));
+  };
+  const counts = flags.groups?.split(",").map(Number) ?? [];
+  return [
+    plain,
+    ...counts.map((groups) => ({ ...plain, name: `${name}, groups: ${groups}`, groups })),
+  ];
 }
 
 /** Resolves when all of them are suspended. */
@@ -158,12 +154,6 @@ const redis = await spawnRedis(
 );
 const { other, "other-client": client } = flags;
 const own = await startKv("kv", { executable: kvExecutable });
-const grouped = (flags.groups?.split(",") ?? []).map((count): Subject => ({
-  ...must(own[0], "--clients names a client"),
-  name: `kv, groups: ${count}`,
-  sharesRevisions: false,
-  groups: Number(count),
-}));
 const besideSleeping =
   flags.sleeping === undefined
     ? []
@@ -171,7 +161,6 @@ const besideSleeping =
 for (const each of besideSleeping.slice(0, 1)) await addSleepingJobs(each, Number(flags.sleeping));
 const builds = [
   ...own,
-  ...grouped,
   ...besideSleeping,
   ...(other === undefined ? [] : await startKv("other", { executable: other, client })),
 ];

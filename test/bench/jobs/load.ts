@@ -16,8 +16,6 @@ export interface JobLoad {
   readonly ports: readonly number[];
   /** The directory whose `node_modules` has `bullmq`. */
   readonly packages: string;
-  /** The client of kv has the option `sharedRevisions`. Otherwise it has its default options. */
-  readonly sharesRevisions?: boolean;
   /** The jobs of kv take turns among this number of groups. */
   readonly groups?: number | undefined;
   /** The `client/client.ts` of another version. */
@@ -76,12 +74,8 @@ const { concurrency, ports, access } = given;
 async function kvQueue(): Promise<MeasuredQueue> {
   const { connect } = await loadLibrary(given.client);
   const hosts = ports.map((port) => originAt(port, access));
-  const options = given.sharesRevisions ? { sharedRevisions: true } : {};
   const { groups } = given;
-  const jobs = connect(hosts, {
-    ...options,
-    ...kvLogin(access),
-  }).jobs(name);
+  const jobs = connect(hosts, kvLogin(access)).jobs(name);
   let count = 0;
   return {
     add: (each) => jobs.add(JSON.stringify(each), groups ? { group: count++ % groups } : undefined),

@@ -1,6 +1,7 @@
 /** One measurement of steps, in a process of its own. Loops each start a job or a workflow, and wait for its end. Prints a `StepFigures` as JSON. */
 
-import { connect } from "../../../client/client.ts";
+import { kvLogin, originAt, type Access } from "../deployed/access.ts";
+import { loadLibrary } from "../deployed/library.ts";
 import { load } from "../program/stores.ts";
 
 export interface StepLoad {
@@ -8,6 +9,9 @@ export interface StepLoad {
   readonly ports: readonly number[];
   /** The directory whose `node_modules` has `@dbos-inc/dbos-sdk`. */
   readonly packages: string;
+  /** The `client/client.ts` of another version. */
+  readonly client?: string | undefined;
+  readonly access?: Access | undefined;
   readonly concurrency: number;
   /** The steps of each job. */
   readonly steps: number;
@@ -31,7 +35,7 @@ interface Dbos {
 }
 
 const given = JSON.parse(process.argv[2] ?? "") as StepLoad;
-const { concurrency, ports } = given;
+const { concurrency, ports, access } = given;
 const result = "x".repeat(100);
 const warmUp = { seconds: 1, steps: 10 };
 
@@ -41,8 +45,10 @@ async function runSteps(count: number, step: (name: string) => Promise<string>):
   return results;
 }
 
-function kvJobs(): RunJob {
-  const jobs = connect(ports.map((port) => `127.0.0.1:${port}`)).jobs("steps");
+async function kvJobs(): Promise<RunJob> {
+  const { connect } = await loadLibrary(given.client);
+  const hosts = ports.map((port) => originAt(port, access));
+  const jobs = connect(hosts, kvLogin(access)).jobs("steps");
   void jobs.work((job) => runSteps(Number(job.text()), (name) => job.step(name, () => result)), {
     concurrency,
   });
@@ -60,7 +66,7 @@ async function dbosWorkflows(): Promise<RunJob> {
   return run;
 }
 
-const runJob = given.store === "kv" ? kvJobs() : await dbosWorkflows();
+const runJob = given.store === "kv" ? await kvJobs() : await dbosWorkflows();
 
 async function rateOf({ seconds, steps }: typeof warmUp): Promise<number> {
   const beganMs = performance.now();

@@ -4,12 +4,16 @@
  *
  *     mkdir /tmp/clients && npm install --prefix /tmp/clients @dbos-inc/dbos-sdk
  *     npm run bench -- steps --packages /tmp/clients --postgres /usr/lib/postgresql/15/bin
+ *
+ * `--other EXECUTABLE` measures another build of kv in the same rounds. With `--deployed` (`deployed/deployment.ts`), PostgreSQL
+ * still has no TLS.
  */
 
 import { cpus } from "node:os";
 import { parseArgs } from "node:util";
 import { kvExecutable } from "../cluster.ts";
-import { startThreeNodes } from "../deployed/deployment.ts";
+import { Deployment, deploymentFlags, startThreeNodes } from "../deployed/deployment.ts";
+import type { KvVersion } from "../deployed/stored-results.ts";
 import { printColumns } from "../program/columns.ts";
 import { startPostgres } from "../program/postgres.ts";
 import { directoryOfOthers, outputOfLoad } from "../program/processes.ts";
@@ -18,6 +22,8 @@ import type { StepFigures, StepLoad } from "./step-load.ts";
 
 const { values: flags } = parseArgs({
   options: {
+    ...deploymentFlags,
+    other: { type: "string" },
     /** The directory whose `node_modules` has `@dbos-inc/dbos-sdk`. */
     packages: { type: "string", default: process.cwd() },
     /** The directory with `initdb` and `pg_ctl`. Default: the PATH. */
@@ -34,7 +40,7 @@ const { values: flags } = parseArgs({
   },
 });
 
-type Subject = Pick<StepLoad, "store" | "ports">;
+type Subject = Pick<StepLoad, "store" | "ports" | "client" | "access">;
 type Pace = Pick<StepLoad, "concurrency" | "steps" | "seconds">;
 
 async function rateOf(subject: Subject, pace: Pace): Promise<number> {
@@ -56,18 +62,33 @@ async function measure(cases: readonly (readonly [Subject, Pace])[]) {
 const whole = (value: number): string => Math.round(value).toLocaleString("en-US");
 
 const postgres = await startPostgres(flags.postgres, directoryOfOthers());
-const { nodes } = await startThreeNodes({ executable: kvExecutable });
-const kv: Subject = { store: "kv", ports: nodes.map(({ httpPort }) => httpPort) };
+const deployment = flags.deployed ? new Deployment(Number(flags.results)) : undefined;
+
+async function startKv(version: KvVersion): Promise<Subject> {
+  const { nodes, access } = await startThreeNodes(version, deployment);
+  return {
+    store: "kv",
+    ports: nodes.map(({ httpPort }) => httpPort),
+    client: version.client,
+    access,
+  };
+}
+
+const kv = await startKv({ executable: kvExecutable });
+const { other: executable, "other-client": client } = flags;
+const others = executable === undefined ? [] : [await startKv({ executable, client })];
 const dbos: Subject = { store: "DBOS", ports: [postgres.port] };
 const concurrencies = flags.concurrency.split(",").map(Number);
 const [steps, short] = [Number(flags.steps), Number(flags.short)];
 const warmUp = { concurrency: Math.max(...concurrencies), seconds: Number(flags["warm-up"]) };
-await rateOf(kv, { ...warmUp, steps });
+for (const each of [kv, ...others]) await rateOf(each, { ...warmUp, steps });
 
-const rows = [["jobs in flight", "kv, steps/s", "DBOS, steps/s", "kv ÷ DBOS"]];
+const rows = [
+  ["jobs in flight", "kv, steps/s", "DBOS, steps/s", ...others.map(() => "other"), "kv ÷ DBOS"],
+];
 for (const concurrency of concurrencies) {
   const pace = { concurrency, steps, seconds: Number(flags.seconds) };
-  const rates = await measure([kv, dbos].map((subject) => [subject, pace]));
+  const rates = await measure([kv, dbos, ...others].map((subject) => [subject, pace]));
   const [own = 0, other = 0] = rates.map(({ median }) => median);
   const cells = rates.map(
     (each) => `${whole(each.median)} (${whole(each.least)}-${whole(each.most)})`,
