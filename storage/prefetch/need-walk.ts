@@ -140,7 +140,7 @@ export class NeedWalk {
       this.#touchBoth("kv_lease", [lease, key], 0);
   }
 
-  #range({ range, limit, use, reverse, bytesMax, related }: RangeNeed): void {
+  #range({ range, limit, use, reverse, bytesMax }: RangeNeed): void {
     const [from, to] = [[columnOfKey(range.start)], [columnOfKey(range.end)]];
     // The leaves at the ends of a deleted range are balanced with their neighbours, like a leaf that overflows.
     if (use === "delete") for (const end of [from, to]) this.#touchBoth(keyIndex, end, pageBytes);
@@ -150,13 +150,7 @@ export class NeedWalk {
       limit: limit + extraScanRows,
       reverse,
       bytesMax,
-      found:
-        use === "count"
-          ? null
-          : (key, rowid) => {
-              this.#row(key, rowid, use);
-              for (const need of related?.(keyOfColumn(key)) ?? []) this.add(need);
-            },
+      found: use === "count" ? null : (key, rowid) => this.#row(key, rowid, use),
     });
   }
 

@@ -2,9 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { must } from "../../server/base/assert.ts";
 import { nodeId } from "../../server/raft/entry.ts";
-import { needOf } from "../../server/replica/requests/read-slice.ts";
+import { needsOf } from "../../server/replica/requests/read-slice.ts";
 import { frameCommand, machineNumbers } from "../../server/state/commands/command-header.ts";
 import {
   encodeIndexCommand,
@@ -90,7 +89,7 @@ function buildTwoIndexes(scene: Scene): void {
 function counted({ store }: Scene, id: number) {
   const query = { type: "count", range: entryRange(id, { equals: [] }), limit: 1_000 } as const;
   return store.readRows((rows) => {
-    const needs = [...stagesOf([must(needOf(query), "a count has a need")], rows)].flat();
+    const needs = [...stagesOf(needsOf(query), rows)].flat();
     const fetched = needs.filter(
       (need) => need.kind === "key" && !need.key.startsWith("\0"),
     ).length;

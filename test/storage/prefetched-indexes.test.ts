@@ -7,9 +7,8 @@ import type { Buffer } from "node:buffer";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { must } from "../../server/base/assert.ts";
 import { nodeId, type LogEntry } from "../../server/raft/entry.ts";
-import { needOf } from "../../server/replica/requests/read-slice.ts";
+import { needsOf } from "../../server/replica/requests/read-slice.ts";
 import { encodeCommand } from "../../server/state/commands/command-codec.ts";
 import { frameCommand, machineNumbers } from "../../server/state/commands/command-header.ts";
 import type { Command, Query } from "../../server/state/commands/command.ts";
@@ -162,7 +161,8 @@ testStored("the trial of a write reads only fetched pages", (scene) => {
   const command = encodeCommand(
     allOf([put(777, valueOf(1)), put(count + 1, valueOf(1)), deleteRange]),
   );
-  fetchOnly(scene, needsOfWrite({ command, machineNumber }, 0, indexesOf(scene)), [1, 300]);
+  // The second stage looks for queues in the deleted range.
+  fetchOnly(scene, needsOfWrite({ command, machineNumber }, 0, indexesOf(scene)), [2, 300]);
   machines[machineNumber].effectOf(scene.store, [command]);
 });
 
@@ -187,7 +187,7 @@ const queries: readonly [string, Query, found: number, Limits][] = [
 ];
 for (const [name, query, found, limits] of queries) {
   testStored(`${name} reads only fetched pages`, (scene) => {
-    fetchOnly(scene, [must(needOf(query), "a scan has a need")], limits);
+    fetchOnly(scene, needsOf(query), limits);
     const result = scene.store.lookup(query);
     if (result.type === "list") assert.equal([result.rows.length, result.more], [found, true]);
     else assert.is(result.type === "count" && result.count, found);
@@ -198,7 +198,7 @@ testStored("a count fetches no rows after the sweep", (scene) => {
   scene.store.apply(indexEntry(scene, { op: "sweep" }));
   scene.store.flush();
   const query = { type: "count", range: page.range, limit: 1_000 } as const;
-  fetchOnly(scene, [must(needOf(query), "a scan has a need")], [1, 30]);
+  fetchOnly(scene, needsOf(query), [1, 30]);
   scene.store.lookup(query);
 });
 

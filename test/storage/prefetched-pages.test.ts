@@ -9,10 +9,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Command, Query } from "../../server/state/commands/command.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
-import { stagesOf } from "../../server/state/keys/fetch-stages.ts";
 import type { Need } from "../../server/state/port/prefetch.ts";
-import { needsOfCommand, needsOfEntry, needsOfQuery } from "../../server/state/needs.ts";
-import { firstTokenOf, putJobInOrder } from "../../server/api/operations/new-jobs.ts";
+import { needsOfCommand, needsOfQuery } from "../../server/state/needs.ts";
 import type { WalkedState } from "../../storage/prefetch/need-walk.ts";
 import type { RowTable } from "../../storage/rows/row-table.ts";
 import {
@@ -131,76 +129,5 @@ test("a repeated request reads only fetched pages", () =>
 
 test("a read of a page that was not fetched fails", () =>
   withOnly([], 0, (scene) => assert.throws(() => scene.get(scatteredKey(1_234)))));
-
-for (const [terms, optionsOf, pagesMax = 150] of [
-  ["priority 0", () => ({ priority: 0 })],
-  ["priority 5", () => ({ priority: 5 })],
-  ["one group", () => ({ group: "g" })],
-  ["many groups", (nth: number) => ({ group: `g${nth % 500}` }), 300],
-] as const) {
-  test(`a take of jobs with ids and ${terms} reads only fetched pages`, () => {
-    const before = { file, state };
-    const take = transactionOf([], {
-      op: "nextJobs",
-      queue: "q",
-      finish: [],
-      take: 10,
-      leaseMs: 1,
-    });
-    let needs: Need[] = [];
-    storeFile((scene) => {
-      scene.bringIntoForce(["job-steps", "job-options", "job-turns", "job-groups"]);
-      const plain = {
-        value: new Uint8Array(500),
-        contentType: null,
-        delayMs: 0,
-        retryMs: [],
-        keysIfFailed: [],
-      };
-      for (let nth = 0; nth < 2_000; nth++) {
-        const job = { ...plain, options: { id: `order:${nth}`, ...optionsOf(nth) } };
-        scene.do(
-          transactionOf([], putJobInOrder("q", firstTokenOf(job, 0, { next: () => "" }), job)),
-        );
-      }
-      scene.store.sync();
-      needs = scene.store.readRows((rows) =>
-        [...stagesOf(needsOfCommand(take, 2_500), rows)].flat(),
-      );
-    });
-    try {
-      withOnly(needs, pagesMax, (scene) => {
-        const done = scene.do(take, 2_500);
-        const [exchange] = done.op === "transaction" ? done.results : [];
-        assert.is(exchange?.op === "nextJobs" && exchange.taken.length, 10);
-      });
-    } finally {
-      ({ file, state } = before);
-    }
-  });
-}
-
-test("an entry that adds and finishes jobs fetches all rows that its command needs", () =>
-  withScene((scene) => {
-    const job = {
-      value: new Uint8Array(1),
-      contentType: null,
-      delayMs: 0,
-      retryMs: [],
-      keysIfFailed: [],
-    };
-    const tokens = ["a", "b", "c"].map((id) => firstTokenOf(job, 0, { next: () => id }));
-    const exchange = { op: "nextJobs", queue: "q", finish: tokens, take: 0, leaseMs: 1 } as const;
-    for (const operation of [exchange, ...tokens.map((token) => putJobInOrder("q", token, job))]) {
-      const command = transactionOf([], operation);
-      const needs = needsOfEntry(scene.commandEntry(command), []);
-      assert.ok(
-        needs.every(({ kind }) => kind === "stages"),
-        "the keys are not computed yet",
-      );
-      const fetched = (named: Need[]) => scene.store.readRows((rows) => [...stagesOf(named, rows)]);
-      assert.equal(fetched(needs), fetched(needsOfCommand(command, 0)));
-    }
-  }));
 
 test.run();

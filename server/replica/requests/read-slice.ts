@@ -1,6 +1,6 @@
 /**
  * One slice of a read. It follows the scans of the read, and interrupts them with `SliceOver` when its time is over. It then
- * knows where the read was: `need` names the rows that come next, and `rest` continues with them.
+ * knows where the read was: `needs` names the rows that come next, and `rest` continues with them.
  */
 
 import type { Clock } from "../../ports.ts";
@@ -10,6 +10,7 @@ import type { Row } from "../../state/commands/row.ts";
 import { readsIndex } from "../../state/indexes/index-view.ts";
 import { needOfIndexScan } from "../../state/keys/index-query-needs.ts";
 import { rangeBehind } from "../../state/keys/listing.ts";
+import { needsOfScan } from "../../state/needs.ts";
 import type { Need, RangeNeed } from "../../state/port/prefetch.ts";
 import type { ReadTimer, RowReader, ScanOptions } from "../../state/rows/rows.ts";
 import type { KeptRows } from "./kept-rows.ts";
@@ -155,24 +156,24 @@ export class ReadSlice implements ReadTimer {
     if (progress.scan !== null) progress.scan.last = key;
   }
 
-  /** Then `need` names only a part of the rest. */
+  /** Then `needs` names only a part of the rest. */
   get listsGroups(): boolean {
     const query = this.#progress?.query;
     return query?.type === "list" && query.groups !== null;
   }
 
   /** The rows that the interrupted scan would have read next. */
-  get need(): Need | null {
+  get needs(): Need[] {
     const progress = this.#progress;
-    if (!progress?.scan) return null;
+    if (!progress?.scan) return [];
     const rest = restOf(progress);
-    const known = rest && needOf(rest);
-    if (known !== null) return known;
+    const known = rest === null ? [] : needsOf(rest);
+    if (known.length > 0) return known;
     const { options, rowsBefore } = progress.scan;
     // A listing of groups reads only the first row of each group.
-    if (rest !== null && progress.rows === rowsBefore) return null;
+    if (rest !== null && progress.rows === rowsBefore) return [];
     const [range, use] = [rangeLeft(progress.scan), options.keysOnly ? "keys" : "read"] as const;
-    return { kind: "range", range, use, reverse: options.reverse, limit: guessedRows };
+    return needsOfScan({ kind: "range", range, use, reverse: options.reverse, limit: guessedRows });
   }
 
   /** Reads what the interrupted list or count has left. Null for other queries, and if the slice has passed no row. */
@@ -220,10 +221,11 @@ function restOf({ query, scan, rows, bytes }: Progress): Query | null {
 }
 
 /** The rows of a count, or of a listing without groups. Both read one more row, to see if there are more. */
-export function needOf(query: Query): Need | null {
-  if (query.type !== "list" && query.type !== "count") return null;
+export function needsOf(query: Query): Need[] {
+  if (query.type !== "list" && query.type !== "count") return [];
   const scan = scanOf(query);
-  return scan !== null && readsIndex(query) ? needOfIndexScan(scan, query.goneMax) : scan;
+  if (scan === null) return [];
+  return readsIndex(query) ? [needOfIndexScan(scan, query.goneMax)] : needsOfScan(scan);
 }
 
 function scanOf(query: ListQuery | CountQuery): RangeNeed | null {

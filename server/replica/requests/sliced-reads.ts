@@ -27,7 +27,7 @@ import type { Failure } from "../../store/failure.ts";
 import type { ReadMeter, ResponseBudget, RoomWait } from "../../budget/response-budget.ts";
 import type { KeyFollower } from "../watch/watches.ts";
 import { KeptRows } from "./kept-rows.ts";
-import { needOf, ReadSlice, sliceMs, SliceOver, type SliceRules } from "./read-slice.ts";
+import { needsOf, ReadSlice, sliceMs, SliceOver, type SliceRules } from "./read-slice.ts";
 import { readsJobs } from "../../state/answer-query.ts";
 import { recordPrefix } from "../../state/jobs/job-record.ts";
 import { readsIndex } from "../../state/indexes/index-view.ts";
@@ -64,8 +64,8 @@ export class SlicedReads {
   read<T>(read: SlicedRead<T>, options: SlicedOptions = {}): T | Promise<T | Failure> {
     const { query, wait } = options;
     // A prefetch of cached rows costs half as much as their scan.
-    const need = query === undefined || !this.#rows.isCold ? null : needOf(query);
-    const fetching = need && this.#rows.prefetch([need]);
+    const needs = query === undefined || !this.#rows.isCold ? [] : needsOf(query);
+    const fetching = needs.length === 0 ? null : this.#rows.prefetch(needs);
     if (fetching === null) return this.#begin(read, options);
     return whileWaiting(wait, new Promise<void>(fetching)).then(() => this.#begin(read, options));
   }
@@ -173,8 +173,8 @@ export class SlicedReads {
     return attempt.keptReads + reads;
   }
 
-  async #fetchFor({ need }: ReadSlice): Promise<void> {
-    const fetching = need && this.#rows.prefetch([need]);
+  async #fetchFor({ needs }: ReadSlice): Promise<void> {
+    const fetching = needs.length === 0 ? null : this.#rows.prefetch(needs);
     if (fetching !== null) await new Promise<void>(fetching);
   }
 }

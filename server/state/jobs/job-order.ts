@@ -40,6 +40,9 @@ const rootNumber = 0;
 export const orderKeyOf = (queue: string, number = rootNumber): string =>
   `${orderPrefix}${queue}\0${number.toString(16).padStart(12, "0")}`;
 
+/** New nodes are stored just before this key. */
+export const lastOrderKeyOf = (queue: string): string => orderKeyOf(queue, 16 ** 12 - 1);
+
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -88,6 +91,36 @@ function childFor({ tokens }: OrderNode, token: string): number {
 
 const countOf = ({ tokens, children, counts }: OrderNode): number =>
   children === null ? tokens.length : counts.reduce((sum, count) => sum + count, 0);
+
+/** The first `count` tokens of a range. With 0, only the place of its start. */
+export interface TokenSearch {
+  readonly range: TokenRange;
+  readonly count: number;
+}
+
+/** One level of a search, for a prefetch: the tokens that a leaf has, or the children that may have some. */
+export function belowNode(
+  bytes: Uint8Array,
+  { range: { start, end }, count }: TokenSearch,
+): { readonly tokens: string[]; readonly children: { number: number; count: number }[] } {
+  const node = nodeIn(bytes);
+  const { tokens, children, counts } = node;
+  if (children === null) {
+    const from = placeIn(tokens, start, 0);
+    return {
+      tokens: tokens.slice(from, Math.min(from + count, placeIn(tokens, end, 0))),
+      children: [],
+    };
+  }
+  const first = childFor(node, start);
+  // All tokens of the first child may be before the range, so they do not count.
+  const found = [{ number: children[first] as number, count }];
+  for (let at = first + 1; at < tokens.length && count > 0 && (tokens[at] as string) < end; at++) {
+    found.push({ number: children[at] as number, count });
+    count -= counts[at] as number;
+  }
+  return { tokens: [], children: found };
+}
 
 /** The order of a queue during one entry or one query. */
 export class JobOrder {

@@ -17,7 +17,13 @@ import {
 import { compareKeys, type KeyRange } from "../commands/key-range.ts";
 import { noBytes, type Row, type RowRevisions } from "../commands/row.ts";
 import { RowsLayer } from "../rows/rows-layer.ts";
-import { mergeRows, type RowChange, type Rows, type ScanOptions } from "../rows/rows.ts";
+import {
+  mergeRows,
+  type RowChange,
+  type RowReader,
+  type Rows,
+  type ScanOptions,
+} from "../rows/rows.ts";
 import type { JobOrder, TokenRange } from "./job-order.ts";
 import type { Job } from "./job-record.ts";
 import { queueListPrefix } from "./job-table.ts";
@@ -26,7 +32,7 @@ import { StoredJobs } from "./stored-jobs.ts";
 export const queueOfPrefix = (prefix: string): string => prefix.slice(0, -"/due/".length);
 
 /** The part of a range that is within the queue with this `duePrefix`. */
-function tokensIn(prefix: string, { start, end }: KeyRange, last = leaseLane): TokenRange {
+export function tokensIn(prefix: string, { start, end }: KeyRange, last = leaseLane): TokenRange {
   const endToken = end.startsWith(prefix) ? end.slice(prefix.length) : last;
   return {
     start: start.startsWith(prefix) ? start.slice(prefix.length) : "",
@@ -34,7 +40,23 @@ function tokensIn(prefix: string, { start, end }: KeyRange, last = leaseLane): T
   };
 }
 
-const pageTokensMax = 64;
+/** The rows that lead to the queues in a range. */
+export const listedQueuesIn = ({ start, end }: KeyRange): KeyRange => ({
+  start: queueListPrefix + start,
+  end: queueListPrefix + end,
+});
+
+/** The `duePrefix` of each queue that may have jobs in the range. */
+export function* prefixesIn(rows: RowReader, range: KeyRange): Generator<string> {
+  const { start, end } = range;
+  if (compareKeys(start, end) >= 0) return;
+  const first = duePrefixOf({ start, end: start });
+  if (first !== null && first !== start) yield first;
+  for (const { key } of rows.scan(listedQueuesIn(range), { reverse: false, keysOnly: true }))
+    yield key.slice(queueListPrefix.length);
+}
+
+export const pageTokensMax = 64;
 
 export const stateRowOf = (key: string, { stateBytes: value, revision }: Job): Row => ({
   key,
@@ -87,18 +109,12 @@ export class JobView extends RowsLayer {
   override scan(range: KeyRange, options: ScanOptions): Iterable<Row> {
     const own = duePrefixOf(range);
     if (own === null && options.withJobs !== true) return super.scan(range, options);
-    const states = this.#statesIn(own === null ? this.#prefixesIn(range) : [own], range, options);
+    const states = this.#statesIn(
+      own === null ? prefixesIn(this.#rows, range) : [own],
+      range,
+      options,
+    );
     return mergeRows(super.scan(range, options), states, options);
-  }
-
-  /** The `duePrefix` of each queue that may have jobs in the range. */
-  *#prefixesIn({ start, end }: KeyRange): Generator<string> {
-    if (compareKeys(start, end) >= 0) return;
-    const first = duePrefixOf({ start, end: start });
-    if (first !== null && first !== start) yield first;
-    const listed = { start: queueListPrefix + start, end: queueListPrefix + end };
-    for (const { key } of super.scan(listed, { reverse: false, keysOnly: true }))
-      yield key.slice(queueListPrefix.length);
   }
 
   *#statesIn(

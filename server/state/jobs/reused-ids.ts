@@ -33,12 +33,10 @@ export const stemOfHash = (hash: string): string => `u${hash.slice(0, stemLength
 export const firstReusedId = (stem: string, unique: string, until: IdUntil): string =>
   `${stem}${numberMax}-${unique}${until.charAt(0)}`;
 
-/** The ranges with the keys of all jobs that share the stem of `id`. Empty for other ids. */
-export const rangesOfStem = (queue: string, id: string): KeyRange[] =>
+/** The ranges with the keys, or the records, of all jobs that share the stem of `id`. Empty for other ids. */
+export const rangesOfStem = (queue: string, id: string, keyOf = jobValueKey): KeyRange[] =>
   idForm.test(id)
-    ? [queue, failedQueue(queue)].map((each) =>
-        prefixRange(jobValueKey(each, id.slice(0, stemLength))),
-      )
+    ? [queue, failedQueue(queue)].map((each) => prefixRange(keyOf(each, id.slice(0, stemLength))))
     : [];
 
 /** The id in the key of a state, a value, a result, a page of steps or a row of the index. Null if the key is not of a job with `idUntil`. */

@@ -21,7 +21,7 @@ const lineFeed = 10;
 /** The kind is the last field of a place. */
 const kindField = ',"kind":"';
 
-const pageKey = (queue: string, id: string, number: number): string =>
+export const pageKey = (queue: string, id: string, number: number): string =>
   `${jobValueKey(queue, id)}.steps${String(number).padStart(3, "0")}`;
 
 export const rangeOfPages = (queue: string, id: string): KeyRange =>

@@ -5,21 +5,25 @@ import type { Fetching, Need, PlainNeed, Stages } from "../port/prefetch.ts";
 
 export const isPlain = (need: Need): need is PlainNeed => need.kind !== "stages";
 
-/** Joins the first stages of all needs, then their second stages, and so on. Plain needs belong to the first stage. */
-export function* stagesOf(needs: readonly Need[], rows: RowReader, keysMax = Infinity): Stages {
-  let open = needs.flatMap((need) => (isPlain(need) ? [] : [need.stages(rows, keysMax)]));
-  for (let stage = needs.filter(isPlain); ; stage = []) {
-    const unfinished: Stages[] = [];
-    for (const stages of open) {
+/** Joins the first stages of all, then their second stages, and so on. A stage may be empty. */
+export function* together(all: readonly Iterator<readonly PlainNeed[], unknown, void>[]): Stages {
+  for (let open = all; ;) {
+    const stage: PlainNeed[] = [];
+    open = open.filter((stages) => {
       const next = stages.next();
-      if (next.done === true) continue;
-      stage.push(...next.value);
-      unfinished.push(stages);
-    }
-    if (stage.length > 0) yield stage;
-    if (unfinished.length === 0) return;
-    open = unfinished;
+      if (next.done !== true) for (const need of next.value) stage.push(need);
+      return next.done !== true;
+    });
+    if (open.length === 0) return;
+    yield stage;
   }
+}
+
+/** The stages of all needs. Plain needs belong to the first stage. */
+export function* stagesOf(needs: readonly Need[], rows: RowReader, keysMax = Infinity): Stages {
+  const staged = needs.flatMap((need) => (isPlain(need) ? [] : [need.stages(rows, keysMax)]));
+  for (const stage of together([[needs.filter(isPlain)].values(), ...staged]))
+    if (stage.length > 0) yield stage;
 }
 
 export interface StageFetcher {

@@ -46,8 +46,6 @@ export interface RangeNeed {
   readonly reverse?: boolean;
   /** The caller stops after about this many bytes of values. */
   readonly bytesMax?: number;
-  /** The other rows that the caller needs for a key of the range. */
-  readonly related?: (key: string) => readonly KeyNeed[];
 }
 
 /** Yields the needs of each stage. It is resumed when they are fetched, and may read their rows then. */
