@@ -147,7 +147,13 @@ export type { IndexCreateOptions, IndexListOptions } from "./indexes/field-index
 export type { FieldValue, IndexFields, IndexSelection } from "./indexes/field-types.ts";
 export type { IndexOptions } from "./indexes/index-parameters.ts";
 export type { FinishOptions, GiveBackOptions, Job } from "./jobs/job.ts";
-export type { ResumableJob, StepTransaction, WaitForOptions } from "./jobs/resumable-job.ts";
+export type {
+  ResumableJob,
+  StepOptions,
+  StepTransaction,
+  WaitForOptions,
+} from "./jobs/resumable-job.ts";
+export { StepFailed } from "./jobs/step-errors.ts";
 export type { ChildOptions } from "./jobs/child-jobs.ts";
 export type { JobInfo, JobListOptions, JobResultOptions } from "./jobs/job-info.ts";
 export type { JobState, ListedJobState } from "./jobs/job-info.ts";

@@ -3,6 +3,7 @@
  * services use them, and so does the code of a story. So all of them live in simulated time, and a seed repeats a run.
  */
 
+import { simulatedTurn } from "../client/values/event-loop.ts";
 import { libraryTimer } from "../client/values/time.ts";
 import type { StoryWaits } from "./story-waits.ts";
 import type { SeededRandom } from "./world/random.ts";
@@ -120,8 +121,9 @@ export class SimulatedGlobals {
       set(() => controller.abort(reason), ms);
       return controller.signal;
     };
-    const replace = (target: object, values: Readonly<Record<string, unknown>>): void => {
-      for (const [name, value] of Object.entries(values)) {
+    const replace = (target: object, values: Readonly<Record<PropertyKey, unknown>>): void => {
+      for (const name of Reflect.ownKeys(values)) {
+        const value = values[name];
         const before = Object.getOwnPropertyDescriptor(target, name);
         Object.defineProperty(target, name, { configurable: true, writable: true, value });
         this.#undo.push(() => {
@@ -132,6 +134,8 @@ export class SimulatedGlobals {
     };
     replace(globalThis, { setTimeout: set, setInterval: repeat, Date: dateAt(now) });
     replace(globalThis, { clearTimeout: clear, clearInterval: clear });
+    const inTurn = (run: Run) => this.#timer(() => this.#waits.after(0, run, "library"));
+    replace(globalThis, { [simulatedTurn]: inTurn });
     replace(performance, { now: () => this.#waits.time.nowMs });
     replace(Math, { random: () => this.#random.float() });
     replace(AbortSignal, { timeout: signalAfter });

@@ -31,6 +31,11 @@ export class AttemptCount {
     return this.#held.attemptsLeft;
   }
 
+  /** The number of attempts before this one that count. */
+  get failed(): number {
+    return this.#held.attempt - 1;
+  }
+
   /** Whether the nodes certainly count the running attempt. */
   get counts(): boolean {
     return this.#isWaived === false;

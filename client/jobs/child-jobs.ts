@@ -12,7 +12,8 @@ import { badArgument, KvError } from "../values/error.ts";
 import { childrenMax, stepValueBytesMax, type StepRecord } from "../wire/step-records.ts";
 import type { JobCodecs } from "./job-codecs.ts";
 import { queueOfPath, type HeldJob } from "./job-port.ts";
-import type { JobSteps } from "./job-steps.ts";
+import type { Call, JobSteps } from "./job-steps.ts";
+import { endWait, obstacleOfWait } from "./step-waits.ts";
 
 const ownOptions = ["id", "idUntil", "keysIfFailed"] as const;
 
@@ -66,34 +67,37 @@ function partOf(jobs: readonly NewJobJson[], at: number): NewJobJson[] {
     .filter((job, nth) => (units += JSON.stringify(job).length) <= partUnitsMax || nth === 0);
 }
 
+interface NewChildren {
+  readonly queue: ChildQueue;
+  readonly jobs: readonly NewJobJson[];
+}
+
 /** Resolves to the number of children. An earlier run may have added all of them, or the first ones. */
 async function addChildren(
   steps: JobSteps,
-  { name, queue }: ChildrenCall,
-  jobs: readonly NewJobJson[],
+  call: Call,
+  { queue, jobs }: NewChildren,
 ): Promise<number> {
-  const { records } = steps;
-  const total = records.get({ kind: "children", name, at: 0 })?.total ?? jobs.length;
-  const others = [...records.all()].filter(
-    (each) => each.kind === "children" && each.name !== name,
-  );
+  const [{ history }, { name }] = [steps, call];
+  const total = history.get({ kind: "children", name, at: 0 })?.total ?? jobs.length;
+  const others = history.all().filter((each) => each.kind === "children" && each.name !== name);
   if (
     others.reduce((sum, each) => sum + (each.at === 0 ? (each.total ?? 0) : 0), total) > childrenMax
   )
     return steps.fail(tooManyChildren());
-  for (let at = 0; at < total;) {
-    const place = { kind: "children", name, at } as const;
-    if (total !== jobs.length && records.get(place) === undefined) {
+  const add = (at: number): Promise<StepRecord> => {
+    if (total !== jobs.length) {
       const detail = `the children ${JSON.stringify(name)} were ${total} in an earlier run, and are ${jobs.length} now; compute their values in a step`;
       return steps.fail(new KvError("conflict", detail));
     }
-    const { count = total } = await steps.record(place, (txn) => {
-      const part = partOf(jobs, at);
-      txn.and(queue.txn().do(...part.map((job) => operationOfJob(queue.name, job))));
-      return { count: part.length, total };
-    });
-    at += count;
-  }
+    const part = partOf(jobs, at);
+    const txn = steps.custody.port.txn();
+    txn.and(queue.txn().do(...part.map((job) => operationOfJob(queue.name, job))));
+    const record = { ...steps.fieldsOf(call, false), at, count: part.length, total };
+    return obstacleOfWait(steps, call) ?? steps.write({ kind: "children", ...record }, txn);
+  };
+  for (let at = 0; at < total;)
+    at += (history.get({ kind: "children", name, at }) ?? (await add(at))).count ?? total;
   return total;
 }
 
@@ -103,18 +107,27 @@ const tooManyChildren = (): KvError =>
     `a job has at most ${childrenMax} children; give each child several values, or children of its own`,
   );
 
+/** Resolves when the end of the call is stored. */
 export async function awaitChildren(
   steps: JobSteps,
-  call: ChildrenCall,
-  jobs: readonly NewJobJson[],
-): Promise<PromiseSettledResult<unknown>[]> {
-  const { name, queue } = call;
-  const length = await addChildren(steps, call, jobs);
-  const ends = () =>
-    Array.from({ length }, (_, at) => steps.records.get({ kind: "child", name, at }));
-  const missing = (): number => ends().filter((end) => end === undefined).length;
-  await steps.wait({ name, untilMs: Infinity, missing });
-  return (ends() as StepRecord[]).map((end) => {
+  call: Call,
+  children: NewChildren,
+): Promise<void> {
+  const [{ history }, { name }] = [steps, call];
+  const total = await addChildren(steps, call, children);
+  const missing = (): number => total - history.endedChildren(name).count;
+  const endedMs = () => (missing() > 0 ? undefined : history.endedChildren(name).ms);
+  const isOld = history.get({ kind: "children", name, at: 0 })?.holdMs === undefined;
+  await steps.wait(call, { untilMs: Infinity, missing, endedMs, isOld });
+  await endWait(steps, call);
+}
+
+export function resultsOfChildren(
+  { history }: JobSteps,
+  { name, queue }: ChildrenCall,
+): PromiseSettledResult<unknown>[] {
+  return Array.from({ length: history.endedChildren(name).count }, (_, at) => {
+    const end = history.get({ kind: "child", name, at }) as StepRecord;
     try {
       return { status: "fulfilled", value: resultOf(end, queue.codecs) };
     } catch (reason) {

@@ -7,6 +7,7 @@
  *   it throws, or its result is bad   give back, with the error as the reason
  *   the nodes reject its result       give back for the time of a lease, with the rejection as the reason
  *   it exceeds `timeout`              give back and abort `job.signal`. The handler may go on, but can no longer end the job
+ *   it throws the error of a step     fail, because that step has used up its attempts
  *   its steps interrupt it            suspend, give back or fail, as `job-steps.ts` decides
  *   the value cannot be decoded       fail without calling the handler, because another attempt would get the same value
  *
@@ -14,6 +15,7 @@
  * After an outage has cut off a `commit`, the finish has the time of one call, and then the job returns to its queue.
  */
 
+import { jsonOf } from "../requests/reply.ts";
 import { jsonPost } from "../requests/request-parts.ts";
 import { currentContext } from "../values/call-context.ts";
 import { errorWith, isOutage, KvError } from "../values/error.ts";
@@ -23,13 +25,14 @@ import { reasonOf } from "./failure-reason.ts";
 import type { JobBatches, JobPlace } from "./job-batches.ts";
 import { asErrorOfResult, type JobCodecs } from "./job-codecs.ts";
 import { cancelledText, givingBack, JobCustody } from "./job-custody.ts";
-import type { HeldJob, JobPort } from "./job-port.ts";
-import { JobSteps, type Interruption } from "./job-steps.ts";
+import { withKey, type HeldJob, type JobPort } from "./job-port.ts";
+import { JobSteps, type Interruption, type LateCall } from "./job-steps.ts";
 import type { TokenCall } from "./job-token.ts";
 import { committing, type Job } from "./job.ts";
 import { LateResult } from "./late-result.ts";
-import type { Patience } from "./outages.ts";
-import { ResumableJob } from "./resumable-job.ts";
+import { outlastOutages, type Patience } from "./outages.ts";
+import { StepFailed } from "./step-errors.ts";
+import { ResumableJob, type HandlerRun } from "./resumable-job.ts";
 
 export type JobListener = (error: unknown, job: Job<unknown>) => void;
 
@@ -48,7 +51,10 @@ export interface JobRunOptions {
 
 const timedOut = Symbol("timed out");
 
-export class JobRun {
+export class JobRun implements HandlerRun {
+  /** Null until the handler makes a call. */
+  steps: JobSteps | null = null;
+  isAtTop = false;
   readonly #options: JobRunOptions;
   readonly #patience: Patience;
   readonly #custody: JobCustody;
@@ -56,8 +62,11 @@ export class JobRun {
   /** Undefined if the handler has no time limit. */
   readonly #timeout: AbortController | undefined;
   #cancelTimer: (() => void) | undefined;
-  /** Null until the handler calls a step. */
-  #steps: JobSteps | null = null;
+  readonly #beganMs = performance.now();
+  /** The functions of `job.defer`. Null once they have been called. */
+  #deferred: (() => unknown)[] | null = [];
+  /** Resolves to the token of the suspended job. */
+  #suspended: PromiseWithResolvers<string> | null = null;
   /** Ends the wait for the handler. Null once that wait is over. */
   #leaveHandler: ((result: undefined) => void) | null = null;
   /** The result that the handler has returned after its own finish. */
@@ -74,16 +83,53 @@ export class JobRun {
       custody: this.#custody,
       codecs,
       finish: (token) => batches.finish(held, token),
-      steps: () => (this.#steps ??= this.#newSteps()),
+      run: this,
     });
   }
 
-  #newSteps(): JobSteps {
-    const steps = new JobSteps(this.#custody, this.#patience, () =>
-      this.#leaveHandler?.(undefined),
-    );
-    if (this.#leaveHandler === null) void steps.end(true);
-    return steps;
+  beginSteps(): JobSteps {
+    if (this.steps !== null) return this.steps;
+    this.#suspended = Promise.withResolvers();
+    this.steps = new JobSteps({
+      ...{ custody: this.#custody, patience: this.#patience, beganMs: this.#beganMs },
+      leaveHandler: () => this.#leaveHandler?.(undefined),
+      wake: (late) => void this.#wake(late),
+    });
+    if (this.#leaveHandler === null) this.#stopSteps(this.steps);
+    return this.steps;
+  }
+
+  /** The handler has returned or timed out, and no further call may begin. */
+  #stopSteps(steps: JobSteps): void {
+    const { signal } = this.#custody;
+    if (signal.aborted) void steps.interrupt({ kind: "over", error: signal.reason });
+    void steps.end(false);
+    void steps.release();
+  }
+
+  /** If the job has another token by now, a later run makes the same call. Without a node, the call waits for the next run. */
+  async #wake(late: LateCall): Promise<void> {
+    const { port, held } = this.#custody;
+    const token = await this.#suspended?.promise;
+    const wake = () => port.write(jsonPost(`${held.path}/${token}/suspend`, late));
+    await outlastOutages(wake, { signal: port.closing, isQuiet: true }).catch(() => {});
+  }
+
+  defer(cleanUp: () => unknown): void {
+    if (this.#deferred === null) void this.#cleanUp(cleanUp);
+    else this.#deferred.push(cleanUp);
+  }
+
+  async #cleanUp(cleanUp: () => unknown): Promise<void> {
+    try {
+      await cleanUp();
+    } catch (error) {
+      this.report(error);
+    }
+  }
+
+  report(error: unknown): void {
+    this.#options.onError(error, this.#job);
   }
 
   get isOver(): boolean {
@@ -107,6 +153,10 @@ export class JobRun {
   /** Never rejects. The request that finishes a job without a result also takes the next job for `place`. */
   async run(place: JobPlace): Promise<void> {
     await this.#attempt(place);
+    void this.steps?.release();
+    const deferred = this.#deferred ?? [];
+    this.#deferred = null;
+    for (let cleanUp; (cleanUp = deferred.pop()) !== undefined;) await this.#cleanUp(cleanUp);
     await this.#custody.settle(this.#patience);
     await this.#storeLateResult();
   }
@@ -123,10 +173,10 @@ export class JobRun {
     try {
       result = await this.#withinTimeout(this.#callHandler());
     } catch (error) {
-      return this.#endAfter(error);
+      return this.#endAfter(error, this.steps?.isFinal(error) === true ? { retry: false } : {});
     }
     if (result === timedOut) return this.#endAfterTimeout();
-    if (this.#steps?.interruption) return this.#endInterrupted(this.#steps.interruption);
+    if (this.steps?.interruption) return this.#endInterrupted(this.steps.interruption);
     const hasResult = result !== undefined && custody.held.wantsResult === true;
     this.#lateValue = this.#lateValueOf(result);
     if (custody.isOver) return;
@@ -148,10 +198,17 @@ export class JobRun {
     switch (interruption.kind) {
       case "suspend": {
         const { port, held } = custody;
-        const suspend: TokenCall = (token) =>
-          port.write(jsonPost(`${held.path}/${token}/suspend`, interruption.suspension));
+        // With the same key, a retry gets the new token that the first try has made.
+        const keys: Record<string, string> = {};
+        const suspend: TokenCall = async (token) => {
+          const call = jsonPost(`${held.path}/${token}/suspend`, interruption.suspension);
+          const reply = await port.write(withKey(call, (keys[token] ??= port.newKey())));
+          this.#suspended?.resolve(String(jsonOf(reply)["token"]));
+        };
         return this.#endWithAttempt(custody.counting(suspend), "suspended");
       }
+      case "over":
+        return;
       case "pause":
         return this.#endWithAttempt(givingBack(custody, { tried: false }), "given back");
       case "error":
@@ -226,7 +283,16 @@ export class JobRun {
     const call = (): Promise<unknown> =>
       new Promise((resolve, reject) => {
         this.#leaveHandler = resolve;
-        Promise.resolve(handler(this.#job)).then(resolve, reject);
+        const settled = (settle: (end: unknown) => void) => (end: unknown) => {
+          settle(end);
+          this.steps?.onSettled();
+        };
+        this.isAtTop = true;
+        try {
+          Promise.resolve(handler(this.#job)).then(settled(resolve), settled(reject));
+        } finally {
+          this.isAtTop = false;
+        }
       });
     // A handler may change its context, and the next job of this place must not inherit that.
     let result: unknown;
@@ -240,9 +306,10 @@ export class JobRun {
       isCutShort = this.#custody.hasShownAbort;
     } finally {
       this.#leaveHandler = null;
-      if (this.#steps !== null) await this.#steps.end(hasReturned);
+      if (this.steps !== null) await this.steps.end(hasReturned);
     }
-    if (this.#steps?.interruption) return undefined;
+    if (this.steps?.interruption) return undefined;
+    if (!this.#custody.isOver) this.steps?.checkHeard();
     // If the handler has not awaited a `commit` that fails, the job must not count as done.
     if (this.#custody.trying !== null) await this.#custody.trying;
     if (this.#custody.isOver) return result;
@@ -268,6 +335,7 @@ export class JobRun {
     // After the abort, the custody rejects every ending.
     const returning = this.#custody.isOver ? undefined : this.#giveBack(error);
     this.#timeout?.abort(error);
+    void this.steps?.interrupt({ kind: "over", error });
     this.#custody.lateResult?.drop();
     onError(error, this.#job);
     await returning;
@@ -310,10 +378,19 @@ export class JobRun {
   async #endAfter(error: unknown, terms: { readonly retry?: false } = {}): Promise<void> {
     if (!this.#isOfCancellation(error)) this.#options.onError(error, this.#job);
     if (this.#custody.isOver) return;
-    await this.#giveBack(error, terms);
+    const { steps } = this;
+    if (steps === null) return this.#giveBack(error, terms);
+    // A record restores the attempts, so the request must say that the job fails.
+    const ending = this.#custody.attempts.left === 0 ? ({ retry: false } as const) : terms;
+    if (ending.retry === false) await steps.reopen();
+    const step = steps.thrown.get(error)?.step;
+    if (step === undefined) return this.#giveBack(error, ending);
+    const reason = reasonOf(error instanceof StepFailed ? error.cause : error);
+    const lines = [`in the step ${JSON.stringify(step)}`, reason.errorDetail ?? []].flat();
+    await this.#giveBack(error, { ...ending, ...reason, errorDetail: lines.join("\n") });
   }
 
-  async #giveBack(reason: unknown, terms: { readonly retry?: false } = {}): Promise<void> {
+  async #giveBack(reason: unknown, terms: object = {}): Promise<void> {
     const send = givingBack(this.#custody, { ...reasonOf(reason), ...terms });
     try {
       this.#custody.checkPatience(this.#patience);

@@ -16,6 +16,7 @@ import { jsonPost } from "../requests/request-parts.ts";
 import { CallEffect } from "../values/call-effect.ts";
 import { isOutage } from "../values/error.ts";
 import { pause, quietPause, thisMoment } from "../values/time.ts";
+import { stepsVersion } from "../wire/step-records.ts";
 import { gaveBack, heldJobOf, persistent, restoreFailed } from "./handover.ts";
 import { withKey, type HeldJob, type JobWriteCall, type TakingPort } from "./job-port.ts";
 import { againMs, outlastOutages } from "./outages.ts";
@@ -52,7 +53,8 @@ export async function requestNext(port: TakingPort, request: NextRequest): Promi
     hasDoubt = true;
     effect.mark();
   };
-  const post = jsonPost(`${path}/next`, { finish, take, ttl: `${ttlMs}ms` });
+  const json = jsonPost(`${path}/next`, { finish, take, ttl: `${ttlMs}ms` });
+  const post = { ...json, headers: { ...json.headers, "KV-Steps": String(stepsVersion) } };
   const plain = { ...withKey(post, port.newKey()), onDoubt };
   const wait = waitMs > 0 && { "KV-Wait": `${waitMs}ms` };
   const ask = async (until: AbortSignal, call = plain): Promise<NextResponse> => {

@@ -2,23 +2,35 @@
 
 import type {
   AnyOperation,
+  CommitVerdict,
   Condition,
   PreparableCommit,
   TouchOperation,
 } from "../keys/transaction.ts";
-import type { JsonOf, NotInferred } from "../values/json-types.ts";
+import type { CarriedOnly, JsonOf, NotInferred } from "../values/json-types.ts";
 import { checkOptions } from "../requests/option-checks.ts";
-import { badArgument, KvError } from "../values/error.ts";
+import type { CallOptions } from "../requests/options.ts";
+import { badArgument, decoded } from "../values/error.ts";
 import { attempt } from "../values/attempt.ts";
+import { checkOf, isSchema, type StandardSchema } from "../values/schema.ts";
 import type { Duration } from "../values/time.ts";
-import { awaitChildren, childQueues, newChildren, type ChildOptions } from "./child-jobs.ts";
+import {
+  awaitChildren,
+  childQueues,
+  newChildren,
+  resultsOfChildren,
+  type ChildOptions,
+} from "./child-jobs.ts";
 import type { JobCodecs } from "./job-codecs.ts";
 import type { JobCustody } from "./job-custody.ts";
-import type { JobSteps } from "./job-steps.ts";
+import type { Call, JobSteps } from "./job-steps.ts";
 import type { TokenCall } from "./job-token.ts";
-import { Job } from "./job.ts";
+import { Job, type FinishOptions, type GiveBackOptions } from "./job.ts";
 import type { Jobs } from "./jobs.ts";
-import { checkName, deadlineOf, jsonOfValue, valueOfJson, withinStep } from "./step-values.ts";
+import { attemptStep, runningStep } from "./step-attempts.ts";
+import { errorOfJson, type ErrorClass } from "./step-errors.ts";
+import { checkName, deadlineOf, stepOptionsOf, valueOfJson } from "./step-values.ts";
+import { awaitSignal, sleep } from "./step-waits.ts";
 
 /** The writes of a step. They commit together with its result. */
 export interface StepTransaction {
@@ -35,9 +47,29 @@ type StepResult<V> = [V] extends [never]
     ? undefined
     : JsonOf<V>;
 
-export interface WaitForOptions {
+export interface StepOptions {
+  /** The pauses between the attempts of this step. With `[]`, it has one attempt. Default: the job's `retry`. */
+  readonly retry?: readonly Duration[] | undefined;
+  /** An error of one of these classes is not retried, and keeps its class. */
+  readonly expect?: readonly ErrorClass[] | undefined;
+}
+
+export interface WaitForOptions<V = unknown> {
   /** A duration from the first call, or a date. */
   readonly timeout: Duration | Date;
+  /** A schema of Zod, Valibot, ArkType or another validator, for the value of the signal. */
+  readonly schema?: StandardSchema<V> | undefined;
+}
+
+/** The run of a handler (`job-run.ts`). */
+export interface HandlerRun {
+  /** Null until the handler makes a call. */
+  readonly steps: JobSteps | null;
+  /** Whether the handler has not yet awaited anything. */
+  readonly isAtTop: boolean;
+  beginSteps(): JobSteps;
+  defer(cleanUp: () => unknown): void;
+  report(error: unknown): void;
 }
 
 interface JobParts {
@@ -45,7 +77,33 @@ interface JobParts {
   readonly codecs: JobCodecs;
   readonly finish: TokenCall;
   /** Null for a job from `take`. */
-  readonly steps: (() => JobSteps) | null;
+  readonly run: HandlerRun | null;
+}
+
+/** Knows whether anything has listened to it, because `await` calls the `then` of a subclass. */
+class CallPromise<V> extends Promise<V> {
+  isHeard = false;
+
+  static override get [Symbol.species](): PromiseConstructor {
+    return Promise;
+  }
+
+  // oxlint-disable-next-line unicorn/no-thenable
+  override then<A = V, B = never>(
+    onValue?: ((value: V) => A | PromiseLike<A>) | null,
+    onError?: ((error: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<A | B> {
+    this.isHeard = true;
+    return super.then(onValue, onError);
+  }
+}
+
+interface CallParts<V> {
+  readonly kind: Call["kind"];
+  /** Stores the end of the call, unless an earlier run has. */
+  readonly perform: (call: Call) => Promise<void>;
+  /** Reads the result from the records. */
+  readonly result: (isHeard: () => boolean) => V;
 }
 
 /** Its handler starts from the top in each attempt, and after each wait. Each call needs a name that is unique within the job. */
@@ -57,105 +115,179 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
     this.#parts = parts;
   }
 
+  /** The number of attempts after this one: 0 in the last attempt. Inside a step, these are the step's attempts. Undefined if there is no limit. */
+  override get attemptsLeft(): number | undefined {
+    const step = this.#runningStep;
+    return step === undefined ? super.attemptsLeft : step.attemptsLeft;
+  }
+
   /**
    * Calls `run` unless the job has a result of this name, and resolves to that result as JSON has carried it. The operations on
    * `txn` commit with the result, exactly once. Other effects of `run` happen at least once.
    *
-   * Rejects with the error of `run`, and with `conflict` if a condition is not met. Nothing is stored then, and a further step
-   * fails the attempt with that error. The job fails if the result is not JSON, or has more than 256 KiB.
+   * If `run` throws, it is retried after the pauses of `retry`. The step rejects with a copy of the last error, in every run. That
+   * is a `StepFailed` unless the class is built in or in `expect`. If a condition is not met, `run` is repeated without using an
+   * attempt. The job fails if the result is not JSON, or has more than 256 KiB.
    */
-  async step<V>(name: string, run: (txn: StepTransaction) => V): Promise<StepResult<Awaited<V>>> {
-    const steps = this.#stepsFor(name);
-    if (typeof run !== "function")
-      throw badArgument("`run` is not a function; use `job.step(name, async () => …)`", "run");
-    await steps.begin(name);
-    const { value } = await steps.record({ kind: "step", name, at: 0 }, async (txn) => {
-      const result = await withinStep(txn, run);
-      try {
-        return {
-          value: jsonOfValue(result, `the result of the step ${JSON.stringify(name)}`),
-        };
-      } catch (error) {
-        if (KvError.is(error)) void steps.fail(error);
+  step<V>(
+    name: string,
+    run: ((txn: StepTransaction) => V) & CarriedOnly<Exclude<Awaited<V>, StepTransaction>>,
+    options?: StepOptions,
+  ): Promise<StepResult<Awaited<V>>> {
+    return this.#call(name, (steps, handlerRun) => {
+      if (typeof run !== "function")
+        throw badArgument("`run` is not a function; use `job.step(name, async () => …)`", "run");
+      const { retryMs, expect } = stepOptionsOf(options);
+      const terms = { run, retryMs, expect, onError: (error: unknown) => handlerRun.report(error) };
+      const result = (isHeard: () => boolean): never => {
+        const end =
+          steps.history.endOf(name)?.record ?? steps.history.get({ kind: "step", name, at: 0 });
+        if (end?.kind !== "try") return valueOfJson(end?.value) as never;
+        const error = errorOfJson(end.value ?? "{}", name, expect);
+        steps.thrown.set(error, { step: name, isHeard });
         throw error;
-      }
+      };
+      return { kind: "step", perform: (call) => attemptStep(steps, call, terms), result };
     });
-    return valueOfJson(value) as never;
   }
 
   /** Resolves after a duration from the first call, or at a date. Meanwhile the job holds no worker, and keeps its attempt. */
-  async sleep(name: string, time: Duration | Date): Promise<void> {
-    const steps = this.#stepsFor(name);
-    const untilMs = await this.#deadline(steps, { kind: "sleep", name }, deadlineOf(time, "time"));
-    await steps.wait({ name, untilMs, missing: () => Infinity });
+  sleep(name: string, time: Duration | Date): Promise<void> {
+    return this.#call(name, (steps) => {
+      const deadline = deadlineOf(time, "time");
+      return { kind: "sleep", perform: (call) => sleep(steps, call, deadline), result: () => {} };
+    });
   }
 
   /**
    * Waits as `sleep` does, until `signal` of the queue is called with this name. That may also have happened before. Resolves to
-   * undefined after `timeout`. Nothing checks that the value has the type `V`.
+   * undefined after `timeout`. Rejects with `undecodable` if the value does not fit `schema`. Without a schema, nothing checks it.
    */
-  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters
-  async waitFor<V = unknown>(
+  waitFor<V = unknown>(
     name: string,
-    options: WaitForOptions,
+    options: WaitForOptions<V>,
   ): Promise<{ readonly value: V } | undefined> {
-    const steps = this.#stepsFor(name);
-    if ((options as Partial<WaitForOptions> | undefined)?.timeout === undefined)
-      throw badArgument(
-        'a wait needs a `timeout`; use `job.waitFor(name, { timeout: "3d" })`',
-        "timeout",
-      );
-    const deadline = deadlineOf(checkOptions("job.waitFor", options).timeout, "timeout");
-    const untilMs = await this.#deadline(steps, { kind: "wait", name }, deadline);
-    const place = { kind: "signal", name, at: 0 } as const;
-    await steps.wait({ name, untilMs, missing: () => (steps.records.get(place) ? 0 : 1) });
-    const { problem, value } = await steps.record(place, () => ({ problem: "timeout" }));
-    return problem === undefined ? { value: valueOfJson(value) as V } : undefined;
+    return this.#call(name, (steps) => {
+      if ((options as Partial<WaitForOptions> | undefined)?.timeout === undefined)
+        throw badArgument(
+          'a wait needs a `timeout`; use `job.waitFor(name, { timeout: "3d" })`',
+          "timeout",
+        );
+      const { timeout, schema } = checkOptions("job.waitFor", options);
+      if (schema !== undefined && !isSchema(schema))
+        throw badArgument("`schema` is a schema of Zod, Valibot or another validator", "schema");
+      const deadline = deadlineOf(timeout, "timeout");
+      const result = () => {
+        const signal = steps.history.get({ kind: "signal", name, at: 0 });
+        if (signal?.problem !== undefined) return undefined;
+        const value = valueOfJson(signal?.value);
+        return { value: schema ? decoded(name, () => checkOf(schema)(value)) : (value as V) };
+      };
+      return { kind: "wait", perform: (call) => awaitSignal(steps, call, deadline), result };
+    });
   }
 
   /**
    * Adds one job for each value to `queue`, exactly once, and waits as `sleep` does until all have finished, failed or been
    * cancelled. Resolves as `Promise.allSettled` does, in the order of `values`. A job has at most 1,000 children.
    */
-  async children<Value, Result, Given>(
+  children<Value, Result, Given>(
     name: string,
     queue: Jobs<Value, Result, Given>,
     values: readonly NotInferred<Given>[],
     options: ChildOptions = {},
   ): Promise<PromiseSettledResult<Result>[]> {
-    const steps = this.#stepsFor(name);
-    const target = childQueues.get(queue);
-    const { port, held } = this.#parts.custody;
-    if (target === undefined || attempt(() => port.txn().and(target.txn())) === null)
-      throw badArgument(
-        "`queue` is not a queue of the worker's client and keyspace; use its `kv.jobs(name)`",
-        "queue",
-      );
-    if (!Array.isArray(values))
-      throw badArgument("`values` is an array with the value of each child", "values");
-    const call = { name, queue: target, values, options };
-    const jobs = newChildren(call, held);
-    await steps.begin(name);
-    return (await awaitChildren(steps, call, jobs)) as never;
+    return this.#call(name, (steps) => {
+      const target = childQueues.get(queue);
+      const { port, held } = this.#parts.custody;
+      if (target === undefined || attempt(() => port.txn().and(target.txn())) === null)
+        throw badArgument(
+          "`queue` is not a queue of the worker's client and keyspace; use its `kv.jobs(name)`",
+          "queue",
+        );
+      if (!Array.isArray(values))
+        throw badArgument("`values` is an array with the value of each child", "values");
+      const asked = { name, queue: target, values, options };
+      const children = { queue: target, jobs: newChildren(asked, held) };
+      return {
+        kind: "children",
+        perform: (call) => awaitChildren(steps, call, children),
+        result: () => resultsOfChildren(steps, asked) as never,
+      };
+    });
   }
 
-  #stepsFor(name: string): JobSteps {
-    checkName(name);
-    if (this.#parts.steps !== null) return this.#parts.steps();
+  /** Calls `cleanUp` when this run ends in any way, also by a suspension, which runs no `finally`. The last function runs first. */
+  defer(cleanUp: () => unknown): void {
+    if (typeof cleanUp !== "function")
+      throw badArgument("`cleanUp` is not a function; use `job.defer(() => …)`", "cleanUp");
+    this.#run.defer(cleanUp);
+  }
+
+  override finish(options?: FinishOptions<R>): Promise<void> {
+    return this.#afterSteps(() => super.finish(options));
+  }
+
+  override commit<Done extends CommitVerdict>(
+    transaction: PreparableCommit<Done>,
+    options?: FinishOptions<R> & CallOptions,
+  ): Promise<Done> {
+    return this.#afterSteps(() => super.commit(transaction, options));
+  }
+
+  override giveBack(options?: GiveBackOptions): Promise<void> {
+    const steps = this.#parts.run?.steps;
+    if (steps) steps.isGivenUp = true;
+    const isLast = super.attemptsLeft === 0 && options?.tried !== false;
+    if (!isLast || !steps?.thrown.size) return super.giveBack(options);
+    return this.fail(options?.error ?? [...steps.thrown.keys()].at(-1));
+  }
+
+  override fail(reason?: unknown): Promise<void> {
+    const steps = this.#parts.run?.steps;
+    if (steps) steps.isGivenUp = true;
+    return steps?.thrown.size ? steps.endAfterReopen(() => super.fail(reason)) : super.fail(reason);
+  }
+
+  /** The job finishes only after the steps that have begun. */
+  async #afterSteps<V>(finish: () => Promise<V>): Promise<V> {
+    const steps = this.#runningStep === undefined ? this.#parts.run?.steps : null;
+    const drained = steps?.whenDrained();
+    if (drained) await drained;
+    steps?.checkHeard();
+    return finish();
+  }
+
+  get #runningStep() {
+    const step = runningStep.getStore();
+    return step !== undefined && step.steps === this.#parts.run?.steps ? step : undefined;
+  }
+
+  get #run(): HandlerRun {
+    if (this.#parts.run !== null) return this.#parts.run;
     throw badArgument(
       "a job from `take` has no steps, because it has no handler to start again; use `work`",
       "job",
     );
   }
 
-  /** The first run decides the deadline. */
-  async #deadline(
-    steps: JobSteps,
-    { kind, name }: { readonly kind: "sleep" | "wait"; readonly name: string },
-    deadline: (nowMs: number) => number,
-  ): Promise<number> {
-    await steps.begin(name, true);
-    const make = () => ({ untilMs: deadline(steps.records.latestMs) });
-    return (await steps.record({ kind, name, at: 0 }, make)).untilMs ?? 0;
+  /** `partsOf` checks the arguments. */
+  #call<V>(name: string, partsOf: (steps: JobSteps, run: HandlerRun) => CallParts<V>): Promise<V> {
+    try {
+      checkName(name);
+      const [run, steps] = [this.#run, this.#run.beginSteps()];
+      const { kind, perform, result } = partsOf(steps, run);
+      const terms = { name, kind, outer: this.#runningStep?.call, isAtTop: run.isAtTop };
+      const ended = steps.call(terms, perform).then(() => result(() => promise.isHeard));
+      const promise: CallPromise<V> = new CallPromise(
+        (resolve, reject) => void ended.then(resolve, reject),
+      );
+      // A promise that the handler awaits only later must not end the process meanwhile.
+      promise.catch(() => {});
+      promise.isHeard = false;
+      return promise;
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 }

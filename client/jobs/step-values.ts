@@ -2,6 +2,8 @@
 
 import { parseJson } from "../wire/users-json.ts";
 import type { Transaction } from "../keys/transaction.ts";
+import { checkOptions } from "../requests/option-checks.ts";
+import type { ErrorClass } from "./step-errors.ts";
 import { problemOf, storedJson } from "../values/stored-json.ts";
 import { bytesOf, textOf } from "../values/bytes.ts";
 import { isDate } from "../values/date.ts";
@@ -32,6 +34,23 @@ export function deadlineOf(time: Duration | Date, field: string): (nowMs: number
   const ms = pauseMsOf(time, field);
   if (ms <= livesMsMax) return (nowMs) => Math.ceil(nowMs) + ms;
   throw badArgument(`\`${field}\` is too long; use at most 3650d, or for a date a Date`, field);
+}
+
+interface GivenStepOptions {
+  readonly retry?: readonly Duration[] | undefined;
+  readonly expect?: readonly ErrorClass[] | undefined;
+}
+
+export function stepOptionsOf(options: GivenStepOptions | undefined): {
+  readonly retryMs: number[] | undefined;
+  readonly expect: readonly ErrorClass[];
+} {
+  const { retry, expect = [] } = options === undefined ? {} : checkOptions("job.step", options);
+  if (retry !== undefined && !Array.isArray(retry))
+    throw badArgument('`retry` is an array of pauses, such as ["1s", "1m"]', "retry");
+  if (!Array.isArray(expect) || expect.some((each: ErrorClass | null) => !each?.prototype))
+    throw badArgument("`expect` is an array of classes, such as [CardDeclined]", "expect");
+  return { retryMs: retry?.map((pause: Duration) => deadlineOf(pause, "retry")(0)), expect };
 }
 
 /** Throws `bad_request` or `too_large`. `subject` names the value in errors. */

@@ -199,6 +199,9 @@ export const prepareCommit: unique symbol = Symbol.for("kv.prepareCommit");
 
 export const keyspaceOfCommit: unique symbol = Symbol.for("kv.keyspaceOfCommit");
 
+/** Names the conditions of a transaction, for `conflict-loop.ts`. */
+export const guardOfCommit: unique symbol = Symbol("guardOfCommit");
+
 export type CommitVerdict = Pick<TransactionResult, "succeeded">;
 
 /** A transaction whose `commit` resolves to `Done`. */
@@ -319,6 +322,10 @@ export class Transaction<
 
   get [keyspaceOfCommit](): string | undefined {
     return this.#view.keyspace;
+  }
+
+  get [guardOfCommit](): { readonly conditions: readonly Condition[]; readonly client: object } {
+    return { conditions: this.#conditions, client: this.#view.origin ?? this.#view };
   }
 
   [prepareCommit](): (

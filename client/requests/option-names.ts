@@ -159,7 +159,8 @@ export const checkedMethods = {
   "the times of jobs.schedule": writes(["cron", "timeZone", "every", "overlap"]),
   "jobs.unschedule": writes(call),
   "jobs.signal": writes(call),
-  "job.waitFor": reads(["timeout"]),
+  "job.step": writes(["retry", "expect"]),
+  "job.waitFor": reads(["timeout", "schema"]),
   "job.children": writes([
     "delay",
     ...without(ofJob, ["keysIfFailed"]),

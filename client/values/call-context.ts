@@ -4,11 +4,19 @@ export interface CallContext {
   runInAsyncScope<T>(run: () => T): T;
 }
 
+export interface ContextVariable<T> {
+  run<R>(value: T, work: () => R): R;
+  getStore(): T | undefined;
+}
+
+interface AsyncHooks {
+  readonly AsyncResource: new (type: string) => CallContext;
+  readonly AsyncLocalStorage: new <T>() => ContextVariable<T>;
+}
+
 interface Runtime {
   readonly process?: {
-    readonly getBuiltinModule?: (
-      name: "node:async_hooks",
-    ) => { readonly AsyncResource: new (type: string) => CallContext } | undefined;
+    readonly getBuiltinModule?: (name: "node:async_hooks") => AsyncHooks | undefined;
   };
 }
 
@@ -27,3 +35,26 @@ export function currentContext(): CallContext {
 /** Runs `work` in a copy of the context. On Node.js 22, `enterWith` would otherwise change the context for later runs. */
 export const runIn = <T>(context: CallContext, work: () => T): T =>
   context.runInAsyncScope(currentContext).runInAsyncScope(work);
+
+/** An `AsyncLocalStorage`. In a browser, the value lasts only until `work` awaits something. */
+export function contextVariable<T>(): ContextVariable<T> {
+  let storage: ContextVariable<T> | undefined;
+  let present: T | undefined;
+  return {
+    run(value, work) {
+      const hooks = storage
+        ? undefined
+        : (globalThis as Runtime).process?.getBuiltinModule?.("node:async_hooks");
+      if (hooks) storage = new hooks.AsyncLocalStorage();
+      if (storage) return storage.run(value, work);
+      const before = present;
+      present = value;
+      try {
+        return work();
+      } finally {
+        present = before;
+      }
+    },
+    getStore: () => storage?.getStore() ?? present,
+  };
+}

@@ -31,6 +31,15 @@ export function soon(run: () => void): void {
   else immediate(run);
 }
 
+/** A simulation sets this global to a function that schedules in its own time. */
+export const simulatedTurn: unique symbol = Symbol.for("kv.simulatedTurn");
+
+/** Calls `run` when no promise has anything left to do. Successive calls keep their order, and promises run between them. */
+export function inNextTurn(run: () => void): void {
+  const simulated = (globalThis as { [simulatedTurn]?: Immediate })[simulatedTurn];
+  (simulated ?? (immediate ??= ownImmediate()) ?? setTimeout)(run);
+}
+
 /**
  * Returns a function that runs code in the asynchronous context of this moment, such as that of an `AsyncLocalStorage`.
  * Tracers find the span of a call there. A promise carries the context on every runtime, so the code runs a moment later.

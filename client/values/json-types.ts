@@ -61,3 +61,26 @@ type JsonOnly<T> = T extends Carried<T> ? T : never;
 
 /** Like `NoInfer`, which TypeScript 5.2 lacks. */
 export type NotInferred<T> = [T][T extends unknown ? 0 : never];
+
+/** As a part of an intersection, it rejects an argument if JSON cannot carry a `T`. Generic code passes, as with `JsonOf`. */
+export type CarriedOnly<T> = {
+  kept: unknown;
+  [rejected: number]: { readonly "JSON cannot carry this result; return plain data": never };
+  // oxlint-disable-next-line typescript/no-explicit-any
+}[[Lost<T>] extends [never] ? "kept" : any];
+
+/** The members of `T` that a call rejects. It looks five levels deep, because a type may be recursive. */
+type Lost<T, Around extends unknown[] = []> = unknown extends T
+  ? never
+  : T extends Plain | bigint | undefined | void | { toJSON(...args: never[]): unknown }
+    ? never
+    : T extends Rejected | PromiseLike<unknown>
+      ? T
+      : keyof Error extends keyof T
+        ? T
+        : Around["length"] extends 5
+          ? never
+          : Lost<
+              T extends readonly unknown[] ? T[number] : T[keyof T & (string | number)],
+              [...Around, 0]
+            >;

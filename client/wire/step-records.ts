@@ -8,9 +8,24 @@
  * | `signal` | the end of a `wait` | `value` as JSON, or the `problem` `timeout` |
  * | `children` | `count` added children, from the position `at` on | `total`, `link` |
  * | `child` | the end of the child at the position `at` | its result, or a `problem` and an `error` |
+ * | `try` | a failed attempt of a step | `error`, and `untilMs` of the pause, or the last error as `value` |
+ * | `end` | the handler has got the end of a sleep, a wait or children | |
+ * | `begin` | a call that has followed work outside steps | |
+ * | `skip` | new code no longer makes this call | |
+ * | `reopen` | the step has new attempts | |
+ *
+ * The kinds from `try` on, `holdMs` and `order` need the feature `job-records`. A worker of 1.4.0 would ignore them.
  */
-export const stepKinds = ["step", "sleep", "wait", "signal", "children", "child"] as const;
+const oldKinds = ["step", "sleep", "wait", "signal", "children", "child"] as const;
+export const stepKinds = [...oldKinds, "try", "end", "begin", "skip", "reopen"] as const;
 export type StepKind = (typeof stepKinds)[number];
+
+export const isOldKind = (kind: StepKind): boolean => oldKinds.some((each) => each === kind);
+
+/** A worker names this version if it follows all kinds. */
+export const stepsVersion = 2;
+
+export const stepOrders = ["alone", "none"] as const;
 
 export const stepProblems = [
   "timeout",
@@ -22,7 +37,7 @@ export const stepProblems = [
 ] as const;
 export type StepProblem = (typeof stepProblems)[number];
 
-/** A job has at most one record with these fields. `at` is 0 except for children. */
+/** A job has at most one record with these fields. `at` is the position of a child, or tells apart the records of a kind that repeats. */
 export interface StepPlace {
   readonly kind: StepKind;
   readonly name: string;
@@ -33,6 +48,10 @@ export interface StepRecord extends StepPlace {
   /** The time of day at which it was stored. Missing for a child, because the state machine has no wall clock. */
   readonly storedMs?: number | undefined;
   readonly untilMs?: number | undefined;
+  /** How long a replay waits here for the call. Each record of a worker has it, except records of 1.4.0. */
+  readonly holdMs?: number | undefined;
+  /** `alone`: no other call was open. `none`: the call ends without waiting for earlier ends. */
+  readonly order?: (typeof stepOrders)[number] | undefined;
   readonly value?: string | undefined;
   readonly valueBase64?: string | undefined;
   readonly contentType?: string | undefined;
@@ -73,11 +92,23 @@ export function summariesOf(
 ): StepSummary[] {
   const byPlace = new Map(records.map((record) => [placeText(record), record]));
   const beside = (kind: StepKind, name: string) => byPlace.get(placeText({ kind, name, at: 0 }));
-  return records.flatMap(({ kind, name, at, storedMs, untilMs = 0, value, total }) => {
+  const tries = new Map<string, StepRecord[]>();
+  for (const record of records) {
+    if (record.kind === "try") tries.set(record.name, [...(tries.get(record.name) ?? []), record]);
+  }
+  return records.flatMap((record) => {
+    const { kind, name, at, storedMs, untilMs = 0, value, total, error } = record;
     const shown = (rest: Pick<StepSummary, "kind" | "state"> & Partial<StepSummary>) => [
       { name, storedMs, value, ...rest },
     ];
     if (kind === "step") return shown({ kind, state: "done" });
+    if (kind === "try") {
+      const own = tries.get(name) ?? [];
+      if (own.at(-1) !== record || beside("step", name)) return [];
+      const failed = `failed ${own.length === 1 ? "once" : `${own.length} times`}`;
+      const state = untilMs === 0 ? failed : `${failed}, again at ${dateText(untilMs)}`;
+      return shown({ kind: "step", state, value: JSON.stringify(error ?? "") });
+    }
     if (kind === "sleep")
       return shown({ kind, state: untilMs > wallMs ? `until ${dateText(untilMs)}` : "done" });
     if (kind === "signal") return beside("wait", name) ? [] : shown({ kind, state: "not awaited" });
@@ -86,7 +117,7 @@ export function summariesOf(
       const state = !end ? `until ${dateText(untilMs)}` : end.problem ? "timed out" : "signalled";
       return shown({ kind: "waitFor", state, value: end?.value });
     }
-    if (kind === "child" || at > 0) return [];
+    if (kind !== "children" || at > 0) return [];
     const ended = records.filter((each) => each.kind === "child" && each.name === name);
     const rejected = ended.filter(({ problem }) => problem !== undefined).length;
     return shown({ kind, state: `${ended.length} of ${total} ended, ${rejected} rejected` });

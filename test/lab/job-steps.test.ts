@@ -11,6 +11,7 @@ import { refusal, rejection, relayedClient } from "./relayed-client.ts";
 
 const kept = { id: "j", keepResult: "400d" };
 const never = () => new Promise<never>(() => {});
+const lookUp = () => new Promise((resolve) => void setTimeout(resolve, 10));
 const count = (key: string) => ({ op: "incr", key }) as const;
 const textOf = async (lab: Lab, key: string) => (await lab.kv.get(key))?.text();
 const pagesIn = async (lab: Lab) =>
@@ -71,35 +72,30 @@ story("only a later attempt reads the steps, and a wait finds an early signal", 
   assert.equal(seen, [0, 1, 1, { value: 7 }]);
 });
 
-story(
-  "each stored step restores the attempts, and a step that always fails uses them up",
-  async (lab) => {
-    const failed = new Set<string>();
-    const { info, errors } = await runJob(lab, async (job) => {
-      for (const name of ["a", "b", "c", "d", "e"]) {
-        await job.step(name, () => {
-          if (name !== "e" && failed.has(name)) return;
-          failed.add(name);
-          throw new Error(name);
-        });
-      }
-    });
-    assert.equal([info?.state, info?.error, errors.length], ["failed", "Error: e", 7]);
-  },
-);
+story("each step has all attempts, and a step that always fails uses them up", async (lab) => {
+  const failed = new Set<string>();
+  const { info, errors } = await runJob(lab, async (job) => {
+    for (const name of ["a", "b", "c", "d", "e"]) {
+      await job.step(name, () => {
+        if (name !== "e" && failed.has(name)) return;
+        failed.add(name);
+        throw new Error(name);
+      });
+    }
+  });
+  assert.equal([info?.state, info?.error, errors.length], ["failed", "Error: e", 7]);
+  assert.match(info?.errorDetail ?? "", /^in the step "e"\n/);
+});
 
 story(
-  "after an error or an unmet condition, nothing is stored and no further step runs",
+  "a condition that stays unmet gets two runs in each attempt, and writes nothing",
   async (lab) => {
-    const ran: string[] = [];
-    const { info } = await runJob(lab, async (job) => {
-      const unmet = job.step("a", (txn) => txn.when({ key: "x", exists: true }).do(count("n")));
-      ran.push((await rejection(unmet)).code);
-      await job.step("b", () => void ran.push("b")).finally(() => ran.push("finally"));
-    });
-    assert.equal(ran, ["conflict", "conflict", "conflict"]);
+    let runs = 0;
+    const { info } = await runJob(lab, (job) =>
+      job.step("a", (txn) => (runs++, txn.when({ key: "x", exists: true }).do(count("n")))),
+    );
     assert.match(info?.error ?? "", 'a condition of the step "a" is not met');
-    assert.is(await textOf(lab, "n"), undefined);
+    assert.equal([runs, await textOf(lab, "n")], [6, undefined]);
   },
 );
 
@@ -107,10 +103,11 @@ story("a running step is stored before an error ends the attempt", async (lab) =
   let slowRuns = 0;
   const { result } = await runJob(lab, async (job) => {
     const slow = job.step("slow", () => lab.sleep("2m").then(() => ++slowRuns));
-    const fast = job.step("fast", () => (slowRuns === 0 ? Promise.reject(new Error("no")) : 0));
-    return Promise.all([slow, fast]);
+    await lab.sleep("1s");
+    if (slowRuns === 0) throw new Error("no");
+    return slow;
   });
-  assert.equal(result, [1, 0]);
+  assert.is(result, 1);
 });
 
 const wrongUses: Record<string, [(job: ResumableJob) => unknown, RegExp, attempts: number]> = {
@@ -119,7 +116,7 @@ const wrongUses: Record<string, [(job: ResumableJob) => unknown, RegExp, attempt
     /"a" is used twice/,
     1,
   ],
-  "a result that is no JSON": [(job) => job.step("a", () => new Map()), /has a Map/, 1],
+  "a result that is no JSON": [(job) => job.step("a", (): unknown => new Map()), /has a Map/, 1],
   "a large result": [(job) => job.step("a", () => "x".repeat(256 << 10)), /maximum is 262144/, 1],
   "too many results": [
     (job) => Promise.all([1, 2, 3, 4, 5].map((at) => job.step(`${at}`, () => "x".repeat(250e3)))),
@@ -133,6 +130,39 @@ const wrongUses: Record<string, [(job: ResumableJob) => unknown, RegExp, attempt
   "a commit in a step": [
     (job) => job.step("a", (txn) => (txn as never as { commit(): void }).commit()),
     /leave out `commit`/,
+    1,
+  ],
+  "a wait inside a step": [
+    (job) => job.step("outer", () => lookUp().then(() => job.sleep("inner", "30d"))),
+    /the wait "inner" is inside the step "outer"/,
+    1,
+  ],
+  "a name that is used twice inside a step": [
+    (job) => job.step("outer", () => job.step("a", () => 1).then(() => job.step("a", () => 2))),
+    /"a" is used twice/,
+    1,
+  ],
+  "a name that is stored for another kind of call": [
+    async (job) => {
+      await (job.attempt === 1 ? job.sleep("a", 0) : job.waitFor("a", { timeout: "1h" }));
+      throw new Error("again");
+    },
+    /"a" is stored for a sleep/,
+    2,
+  ],
+  "a step that nothing has listened to": [
+    (job) => void job.step("a", () => Promise.reject(new Error("lost work"))),
+    /lost work/,
+    1,
+  ],
+  "a `retry` that is no array": [
+    (job) => job.step("a", () => 1, { retry: 3 as never }),
+    /`retry` is an array/,
+    3,
+  ],
+  "an `expect` that has no class": [
+    (job) => job.step("a", () => 1, { expect: ["Declined" as never] }),
+    /`expect` is an array/,
     3,
   ],
   "a write after its step": [
@@ -239,19 +269,6 @@ story("a signal after the deadline does not count, even if no worker has run", a
   await worker.stop();
 });
 
-story("a sleep within a step holds up a stop for at most one lease", async (lab) => {
-  const jobs = lab.kv.jobs("q");
-  await jobs.add("", kept);
-  const worker = startWorker(jobs, (job) => job.step("outer", () => job.sleep("inner", "30d")), {
-    ttl: "3s",
-  });
-  await lab.sleep("1s");
-  const beganMs = Date.now();
-  await worker.stop();
-  assert.ok(Date.now() - beganMs < 5_000);
-  assert.equal([(await jobs.get("j"))?.state, (await jobs.get("j"))?.attempts], ["due", 0]);
-});
-
 story("a signal before or after each request of the worker wakes the job", async (lab) => {
   const jobs = lab.kv.jobs("q");
   let [id, left] = ["", 0];
@@ -281,30 +298,17 @@ story("a signal before or after each request of the worker wakes the job", async
   await worker.stop();
 });
 
-story(
-  "waits within a step and beside it are served while the job keeps its worker",
-  async (lab) => {
-    let runs = 0;
-    const { result } = await runJob(lab, async (job) => {
-      runs++;
-      return job.step("outer", async () => {
-        await job.sleep("nap", "2s");
-        const wait = job.waitFor("go", { timeout: "1h" });
-        await lab.sleep("3s").then(() => lab.kv.jobs("q").signal("j", "go", 7));
-        return [await wait, await job.step("inner", () => 8)];
-      });
+story("waits beside a step are served while the job keeps its worker", async (lab) => {
+  let runs = 0;
+  const { result } = await runJob(lab, async (job) => {
+    runs++;
+    const wait = job.sleep("nap", "2s").then(() => job.waitFor("go", { timeout: "1h" }));
+    return job.step("beside", async () => {
+      await lab.sleep("5s").then(() => lab.kv.jobs("q").signal("j", "go", 7));
+      return [await wait, await job.step("inner", () => 8)];
     });
-    assert.equal([result, runs], [[{ value: 7 }, 8], 1]);
-  },
-);
-
-story("work outside a step does not prevent a suspension, and the client warns", async (lab) => {
-  const { result, warnings } = await runJob(lab, async (job) => {
-    const late = lab.sleep("1s").then(() => job.step("late", () => 1));
-    return Promise.all([job.sleep("rest", "5s"), late]);
   });
-  assert.equal([result, warnings.length], [[null, 1], 1]);
-  assert.match(warnings[0] ?? "", /"late" .* put that work into a step/);
+  assert.equal([result, runs], [[{ value: 7 }, 8], 1]);
 });
 
 story(
@@ -357,7 +361,7 @@ story(
   },
 );
 
-story("a cancelled job stores no step, and its handler does not continue", async (lab) => {
+story("a cancelled job stores no step, and its `finally` runs", async (lab) => {
   const events: string[] = [];
   const { lost, errors } = await runJob(lab, async (job) => {
     await job.step("a", () => 1);
@@ -369,7 +373,7 @@ story("a cancelled job stores no step, and its handler does not continue", async
   });
   assert.equal(
     [events, errors, await textOf(lab, "n"), await pagesIn(lab)],
-    [[], [], undefined, []],
+    [["finally"], [], undefined, []],
   );
   assert.match(String(lost), "was cancelled");
 });

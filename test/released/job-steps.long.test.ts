@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { connect } from "../../client/client.ts";
+import { connect, type Client, type ResumableJob } from "../../client/client.ts";
 import { Cluster } from "../e2e/cluster.ts";
 import { lastRelease, root } from "../e2e/executable.ts";
 import { KvProcess } from "../e2e/process.ts";
@@ -22,7 +22,7 @@ from worker import Client
 Client(${JSON.stringify(endpoints)}).work("python", lambda job: 10 // int(job.value))`;
 
 scopedTest(
-  "workers of 1.4.0 and Python run children, and finish jobs with steps",
+  "workers of 1.4.0 and Python run children, but get no job with new records",
   async (scope) => {
     const reason = whyNoHistory(lastRelease);
     if (reason !== null) return skipped(reason);
@@ -57,10 +57,95 @@ scopedTest(
     await Promise.all([worker.stop(), ofOld.stop(), python.kill()]);
 
     await jobs.signal("j", "go");
-    await (await old.jobs("q").take({ wait: "1m" })).finish({ result: "old" });
-    assert.is(await jobs.result("j"), "old");
+    const tooOld = startWorker(old.jobs("q"), () => "old");
+    await until("the job is withheld", waitMs, async () =>
+      (await jobs.get("j"))?.error?.includes("waits for a worker of 2.0"),
+    );
+    await tooOld.stop();
+    const newer = startWorker(jobs, (job) => job.attempt);
+    assert.is(await jobs.result("j"), 1);
+    await newer.stop();
     const keys = await Array.fromAsync(kv.keys({ prefix: "q/" }));
     assert.not.match(keys.join(), ".steps");
+  },
+);
+
+const long = { timeout: "1d" };
+const mark = (job: ResumableJob, name: string) =>
+  job.step(name, (txn) => txn.do({ op: "incr", key: `done/${job.id}/${name}` }));
+
+/** Parts of handlers that 1.4.0 runs rightly. `gate` tells them apart from their earlier rounds. */
+const parts: Record<string, (job: ResumableJob, gate: string, kv: Client) => Promise<unknown>> = {
+  async sequence(job, gate, kv) {
+    await job.sleep(`${gate} sleep`, 50);
+    await job.waitFor(`${gate} none`, { timeout: 50 });
+    await job.children(`${gate} children`, kv.jobs("parts"), ["a", "b"]);
+  },
+  parallel: (job, gate) => Promise.all([mark(job, `${gate} a`), job.sleep(`${gate} b`, 50)]),
+  nested: (job, gate) =>
+    job.step(`${gate} outer`, async () => {
+      if (gate !== "ended") await job.sleep(`${gate} sleep`, 50);
+      await mark(job, `${gate} inner`);
+    }),
+  async race(job, gate) {
+    const won = job.step(`${gate} fast`, () => "step");
+    await mark(
+      job,
+      `${gate} ${String(await Promise.race([job.sleep(`${gate} limit`, "1d"), won]))}`,
+    );
+  },
+};
+
+scopedTest(
+  "jobs pass between workers of 1.4.0 and 2.0 during a hold, and continue after it",
+  async (scope) => {
+    const reason = whyNoHistory(lastRelease);
+    if (reason !== null) return skipped(reason);
+    const cluster = await Cluster.prepare(scope, { size: 1 });
+    const node = cluster.node(1);
+    node.start({ flags: ["--features-of", "1.4.0"] });
+    await cluster.whole();
+    const library = await import(join(checkOutReleased(scope, lastRelease), "client/client.ts"));
+    using kv = connect(endpointsOf(cluster), { timeout: waitMs });
+    const old: Client = library.connect(endpointsOf(cluster), { timeout: waitMs });
+    scope.onEnd(() => old.close());
+    const [jobs, ids] = [kv.jobs("q"), Object.keys(parts)];
+    const rounds = { old, held: kv, back: old, ended: kv };
+    const failed = new Set<string>();
+    const handlerOf = (client: Client) => async (job: ResumableJob) => {
+      for (const gate of Object.keys(rounds)) {
+        await parts[job.id]?.(job, gate, client);
+        await job.step(`${gate} flaky`, () => {
+          if (failed.size < failed.add(`${job.id} ${gate}`).size) throw new Error("once");
+        });
+        await mark(job, `${gate} end`);
+        await job.waitFor(gate, long);
+      }
+    };
+    for (const id of ids) await jobs.add("", { id, retry: [10] });
+    for (const [gate, client] of Object.entries(rounds)) {
+      if (gate === "ended") {
+        await node.stop();
+        node.start();
+        await until("the hold ends", waitMs, async () =>
+          (await node.status().catch(() => null))?.features?.includes("job-records"),
+        );
+      }
+      const worker = startWorker(client.jobs("q"), handlerOf(client), { concurrency: 4 });
+      const child = startWorker(kv.jobs("parts"), () => {});
+      for (const id of ids)
+        await until(`${id} waits for ${gate}`, waitMs, async () =>
+          (await jobs.get(id))?.waitsFor?.includes(gate),
+        );
+      await Promise.all([worker.stop(), child.stop()]);
+      assert.equal([worker.errors.map(String), worker.lost], [ids.map(() => "Error: once"), []]);
+      for (const id of ids) await jobs.signal(id, gate);
+    }
+    const done = await Array.fromAsync(kv.list({ prefix: "done/" }));
+    assert.equal(
+      done.map((entry) => entry.text()),
+      Array(28).fill("1"),
+    );
   },
 );
 

@@ -115,7 +115,7 @@ export function withCorsHeaders(
 
 const allowedHeaders =
   "Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, Last-Event-ID, " +
-  "KV-Resent, KV-Take, KV-Wait, X-KV-Cluster, X-KV-Keyspace, X-Lease, X-TTL";
+  "KV-Resent, KV-Steps, KV-Take, KV-Wait, X-KV-Cluster, X-KV-Keyspace, X-Lease, X-TTL";
 
 /** The answer to a preflight request: which methods and headers a page may use. */
 export function preflight(methods: string): HttpAnswer {

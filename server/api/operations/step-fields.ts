@@ -5,40 +5,66 @@ import * as v from "valibot";
 import {
   childrenMax,
   stepNameBytesMax,
+  stepOrders,
   stepValueBytesMax,
   type StepRecord,
 } from "../../../client/wire/step-records.ts";
 import type { AppendStepOperation } from "../../state/commands/transaction.ts";
 import { lineOf } from "../../state/jobs/step-pages.ts";
-import { badRequest, type Failure } from "../../store/failure.ts";
+import { badRequest, notApplied, type Failure } from "../../store/failure.ts";
 import { countField, documented, optionalField, type ValuesOf } from "../../store/field.ts";
 import { atMsMax, jobNameField } from "./job-fields.ts";
 
 export const stepNameField = jobNameField(stepNameBytesMax, "NAME");
 
-const takerKinds = ["step", "sleep", "wait", "signal", "children"] as const;
+const takerKinds = [
+  "step",
+  "sleep",
+  "wait",
+  "signal",
+  "children",
+  "try",
+  "end",
+  "begin",
+  "skip",
+  "reopen",
+] as const;
+
+export const holdField = countField(0, atMsMax);
 
 export const stepFields = {
   kind: documented(
     v.picklist(takerKinds, `one of ${takerKinds.join(", ")}`),
-    "`signal` stores the timeout of a wait. With `children`, the jobs that the transaction adds report their ends.",
+    "`signal` stores the timeout of a wait. With `children`, the jobs that the transaction adds report their ends. The kinds after it need `holdMs`.",
   ),
   name: stepNameField,
   value: optionalField(
     v.string("a string with JSON"),
-    "For `step`: its result, as JSON in a string.",
+    "For `step`: its result, as JSON in a string. For the last `try`: its error.",
   ),
   untilMs: optionalField(
     countField(0, atMsMax),
-    "For `sleep` and `wait`: the wall time of the end.",
+    "For `sleep`, `wait` and the pause after a `try`: the wall time of the end.",
   ),
   at: optionalField(
-    countField(0, childrenMax - 1),
-    "For `children`: the position of the first one.",
+    countField(0, 1_000_000),
+    "For `children`: the position of the first one. For a kind that repeats: a number that tells its records apart.",
   ),
   total: optionalField(
     countField(1, childrenMax),
     "For `children`: their number in all transactions.",
+  ),
+  error: optionalField(
+    v.pipe(v.string("a string"), v.maxLength(1_024, "at most 1024 characters")),
+    "For `try`: its error as text.",
+  ),
+  holdMs: optionalField(
+    holdField,
+    "How long a replay waits here for the call. With it, the job needs a worker that follows the order of its records.",
+  ),
+  order: optionalField(
+    v.picklist(stepOrders, "alone or none"),
+    "With `holdMs`. `alone`: no other call was open. `none`: the call ends without waiting for earlier ends.",
   ),
 };
 
@@ -51,25 +77,52 @@ export interface RequestedStep {
   readonly step: StepValues;
 }
 
-const fieldsOfKinds: Readonly<Record<StepValues["kind"], readonly (keyof StepValues)[]>> = {
-  step: ["value"],
-  sleep: ["untilMs"],
-  wait: ["untilMs"],
-  signal: [],
-  children: ["at", "total"],
+type StepField = keyof StepValues;
+
+/** The fields that each kind needs, and the fields that it may have. */
+const fieldsOfKinds: Readonly<Record<StepValues["kind"], readonly [StepField[], StepField[]]>> = {
+  step: [[], ["value"]],
+  sleep: [["untilMs"], []],
+  wait: [["untilMs"], []],
+  signal: [[], []],
+  children: [["at", "total"], []],
+  try: [
+    ["at", "holdMs"],
+    ["value", "untilMs", "error"],
+  ],
+  end: [["holdMs"], []],
+  begin: [["at", "holdMs"], []],
+  skip: [["at", "holdMs"], []],
+  reopen: [["at", "holdMs"], []],
 };
 
 /** Checks the fields against each other. `prefix` leads to them within the body. */
 export function stepProblem(step: StepValues, prefix: string): Failure | null {
-  for (const name of ["value", "untilMs", "at", "total"] as const) {
-    const [field, isOwn] = [prefix + name, fieldsOfKinds[step.kind].includes(name)];
-    if (step[name] !== undefined && !isOwn)
+  const [needed, optional] = fieldsOfKinds[step.kind];
+  const allowed = [
+    ...needed,
+    ...optional,
+    "holdMs",
+    ...(step.holdMs === undefined ? [] : ["order"]),
+  ];
+  for (const name of ["value", "untilMs", "at", "total", "error", "holdMs", "order"] as const) {
+    const field = prefix + name;
+    if (step[name] !== undefined && !allowed.includes(name))
       return badRequest(`the kind ${step.kind} has no \`${field}\`; leave it out`, field);
-    if (step[name] === undefined && isOwn && name !== "value")
+    if (step[name] === undefined && needed.includes(name))
       return badRequest(`the kind ${step.kind} needs \`${field}\`; give it`, field);
   }
   return valueProblem(step.value, `${prefix}value`);
 }
+
+/** The failure of a record with `holdMs`, while a worker of 1.4.0 must be able to continue each job. */
+export const heldBack = (field: string): Failure =>
+  notApplied(
+    badRequest(
+      `\`${field}\` needs the feature job-records; upgrade all nodes, and end the hold`,
+      field,
+    ),
+  );
 
 export function valueProblem(json: string | undefined, field: string): Failure | null {
   const bytes = Buffer.byteLength(json ?? "");

@@ -1,6 +1,7 @@
 /** Requests that add, finish, take or give back many jobs of one queue. */
 
 import * as v from "valibot";
+import { stepsVersion } from "../../../client/wire/step-records.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { jsonKind, writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
@@ -139,6 +140,10 @@ const perToken = (done: string) =>
 
 /** These are headers, because a header is no part of the fingerprint. So a retry with other values gets the stored result. */
 const exchangeHeaders = {
+  "KV-Steps": documented(
+    countField(1, 1_000),
+    `Without ${stepsVersion} or more, the request gets no job that a worker of 2.0 has stored steps of.`,
+  ),
   "KV-Take": documented(
     countField(1, jobBatchMax),
     "In place of `take`, as far as the limit allows.",
@@ -208,6 +213,8 @@ const exchangeJobs = operation({
       return { ok: false, code: "too_large", detail, field: "take" };
     }
     const [wanted, wait] = [headerValue(call, "KV-Take"), headerValue(call, "KV-Wait")];
+    const steps = headerValue(call, "KV-Steps");
+    if (!steps.ok) return steps;
     if (!wanted.ok) return wanted;
     if (!wait.ok) return wait;
     if (wait.value !== null && finish.length > 0)
@@ -215,6 +222,7 @@ const exchangeJobs = operation({
     const asked = {
       ...{ queue, finish, leaseMs: ttl, gone: call.requester.disconnectSignal() },
       count: Math.min(wanted.value ?? take, jobBatchMax - finish.length),
+      isOldWorker: (steps.value ?? 1) < stepsVersion,
     };
     const queues = jobsOf(call);
     const done = await (wait.value !== null

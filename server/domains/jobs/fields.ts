@@ -91,6 +91,10 @@ export const takenJob = v.object({
     v.boolean(),
     "If true, this is the first attempt, and the job has stored no step.",
   ),
+  ordersSteps: optionalField(
+    v.boolean(),
+    "If true, `putStep` takes `holdMs` and the kinds that need it.",
+  ),
 });
 
 export const takenJobJson = ({
@@ -108,6 +112,7 @@ export const takenJobJson = ({
   errorDetail,
   group,
   isFresh,
+  ordersSteps,
 }: TakenJob) => ({
   token,
   attempt,
@@ -124,4 +129,5 @@ export const takenJobJson = ({
   errorDetail,
   group,
   fresh: isFresh,
+  ordersSteps,
 });

@@ -6,6 +6,7 @@
  *      that have moved since. It names the jobs that have failed with their lease, so that the client can restore them.
  *   3. The node ends the due jobs that have no try left, and adds the occurrences of due schedules. A request for a single
  *      job that has got none then begins again, in another try.
+ *   4. If the request is from a worker of 1.4.0, the node gives back the jobs whose records that worker would misread.
  *
  * Each try has an idempotency key that follows from the key of the request. So a repeated request gets the stored results
  * try by try.
@@ -21,6 +22,7 @@ import {
 import type { Row } from "../../state/commands/row.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
 import { jobStateIn, scheduleIn } from "../../state/jobs/job-state.ts";
+import { isOrdered } from "../../state/jobs/step-pages.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import { clocksOf, type JobSurroundings } from "../../store/job-surroundings.ts";
 import type { JobWrite, TakenJob, Taking } from "../../store/jobs.ts";
@@ -28,6 +30,7 @@ import { idOfJob } from "../../api/operations/new-jobs.ts";
 import type { Store, TransactionAnswer } from "../../store/store.ts";
 import { reasonIn } from "./job-info.ts";
 import { findJob } from "./job-lookup.ts";
+import { readPages } from "./stored-steps.ts";
 import { local } from "./queue-lanes.ts";
 
 /** The parts of `JobQueues` that finishing and taking jobs needs. */
@@ -36,6 +39,8 @@ interface JobExchangePort {
   readonly node: JobSurroundings;
   /** Ends a job that has no try left, or adds the occurrence of a schedule. */
   readonly settle: (queue: string, token: string) => Promise<Result<object>>;
+  /** Gives a job back with its attempt, so that a newer worker can take it. */
+  readonly withhold: (queue: string, job: TakenJob) => Promise<unknown>;
 }
 
 export interface AskedJobs extends Pick<Taking, "leaseMs" | "gone"> {
@@ -44,6 +49,8 @@ export interface AskedJobs extends Pick<Taking, "leaseMs" | "gone"> {
   readonly finish: readonly string[];
   /** Maximum number of jobs to take. */
   readonly count: number;
+  /** The taker may replay steps, and has not said that it follows their order. */
+  readonly isOldWorker?: boolean;
 }
 
 /** `finished` has an element for each token to finish: false if the job is lost. `failed` has ids, and is missing if it is empty. */
@@ -69,7 +76,11 @@ export class JobExchange {
       const answer = await this.#propose(asked, key);
       const done = await this.#outcomeOf(asked, answer);
       const usedUp = isSingle ? obstaclesIn(answer) : "";
-      if (!done.ok || usedUp === "" || usedUp === settled) return done;
+      if (!done.ok) return done;
+      if (usedUp === "" || usedUp === settled)
+        return asked.isOldWorker === true
+          ? { ...done, jobs: await this.#forOldWorker(asked.queue, done.jobs) }
+          : done;
       settled = usedUp;
     }
   }
@@ -128,6 +139,20 @@ export class JobExchange {
     });
   }
 
+  /** Step 4. A job whose records cannot be read is withheld too. */
+  async #forOldWorker(queue: string, jobs: readonly TakenJob[]): Promise<TakenJob[]> {
+    const { store, withhold } = this.#port;
+    const unlessOrdered = async (job: TakenJob): Promise<TakenJob[]> => {
+      if (job.ordersSteps !== true || job.isFresh === true) return [job];
+      const pages = await readPages(store, queue, partsOfToken(job.token)?.id ?? "");
+      // A taker that may not read the steps cannot misread them.
+      if ("ok" in pages ? pages.code === "forbidden" : !pages.some(isOrdered)) return [job];
+      await withhold(queue, job);
+      return [];
+    };
+    return (await Promise.all(jobs.map(unlessOrdered))).flat();
+  }
+
   /** The ids of the jobs that have failed because a lease has ended. */
   async #failedAmong(queue: string, tokens: readonly string[]): Promise<string[] | Failure> {
     const { store, node } = this.#port;
@@ -171,6 +196,7 @@ const takenJobOf = (
   lostLeases: state.lostLeases,
   isFresh:
     (state.attempt === 1 && !state.lostLeases && state.clearedLeases === undefined) || undefined,
+  ordersSteps: hasJobRecords || undefined,
   id: idOfJob(token, state),
   attemptsLeft: state.retryMs && Math.max(0, state.retryMs.length + 1 - state.attempt),
   wantsResult: state.keepResultMs || state.parent ? true : undefined,

@@ -29,6 +29,7 @@
 
 import { scopedTo } from "../../api/access/key-scope.ts";
 import type { Reach } from "../../api/operations/operation.ts";
+import { heldBack } from "../../api/operations/step-fields.ts";
 import { transactionAnswer } from "../../replica/requests/command-answers.ts";
 import { isInJobGroupLane, scheduleLane } from "../../state/commands/job-rows.ts";
 import {
@@ -37,6 +38,7 @@ import {
   type MoveJobOperation,
   type TransactionCommand,
 } from "../../state/commands/transaction.ts";
+import { lineOf } from "../../state/jobs/step-pages.ts";
 import { failedOperationIn } from "../../store/failure-reason.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { clocksOf, recentClocks, type JobSurroundings } from "../../store/job-surroundings.ts";
@@ -53,11 +55,26 @@ import { firstTokenOf, jobIdsOf, putJobInOrder } from "../../api/operations/new-
 import type { Store } from "../../store/store.ts";
 import { addedAnswer } from "./added-jobs.ts";
 import { JobExchange, type AskedJobs, type Exchanged } from "./job-exchange.ts";
-import { finishOf, tokenInResults, withdrawalOf } from "./job-moves.ts";
+import { finishOf, hasToken, tokenInResults, withdrawalOf } from "./job-moves.ts";
 import { JobSearch, type Waiting } from "./job-search.ts";
 import { readKeyedMove, timeBeforeAll } from "./keyed-moves.ts";
 import type { QueueAccess } from "./queue-access.ts";
 import { addOccurrence } from "./schedules.ts";
+
+/** Operators see the error in the lists of jobs. */
+const forNewerWorker: JobMove = {
+  kind: "untried",
+  ms: 2_000,
+  error:
+    "the job waits for a worker of 2.0 or later, because an older worker would misread its steps; upgrade the workers",
+};
+
+interface LateCall {
+  readonly name: string;
+  readonly holdMs: number;
+  /** The suspension that replaces the present one. */
+  readonly move: JobMove;
+}
 
 const waitsInGroup: Failure = {
   ...lostJob,
@@ -93,6 +110,8 @@ export class JobQueues {
         token.startsWith(scheduleLane)
           ? addOccurrence({ store, node, queue }, token)
           : this.#failOrPostpone(queue, token),
+      withhold: (queue, { token, isSuspect }) =>
+        this.move(queue, token, { ...forNewerWorker, isSuspect }, {}),
     });
   }
 
@@ -207,6 +226,27 @@ export class JobQueues {
       ? transactionOf([], operation)
       : await readKeyedMove(this.#accessTo(queue), operation);
     return "ok" in transaction ? transaction : this.#moved(queue, transaction, once);
+  }
+
+  /** Moves a job, and stores the `begin` of a call that its handler has made after the job was suspended. */
+  async moveWithCall(
+    queue: string,
+    token: string,
+    { move, ...call }: LateCall,
+    once: JobWrite,
+  ): Promise<MovedAnswer> {
+    if (isInJobGroupLane(token)) return waitsInGroup;
+    if (!this.#node.replica.hasJobRecords) return heldBack("lateCall");
+    const operation = this.#operationOf(queue, token, move);
+    const line = lineOf({
+      kind: "begin",
+      ...call,
+      at: operation.wallMs,
+      storedMs: operation.wallMs,
+    });
+    const then = [{ op: "appendStep", queue, token, isSignal: true, line } as const, operation];
+    const conditions = [hasToken(queue, token)];
+    return this.#moved(queue, { op: "transaction", conditions, then, otherwise: [] }, once);
   }
 
   #operationOf(queue: string, token: string, move: JobMove): MoveJobOperation {

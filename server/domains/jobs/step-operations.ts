@@ -3,7 +3,9 @@
 import * as v from "valibot";
 import {
   stepKinds,
+  stepOrders,
   stepProblems,
+  stepsVersion,
   stepValueBytesMax,
   summariesOf,
   type StepRecord,
@@ -15,10 +17,17 @@ import { jsonOfBody } from "../../api/operations/input.ts";
 import { jobIdField } from "../../api/operations/job-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import { stepNameField, valueProblem } from "../../api/operations/step-fields.ts";
-import { dueKey, jobToken, partsOfToken } from "../../state/commands/job-rows.ts";
+import { dueKey, jobToken, originOfFailed, partsOfToken } from "../../state/commands/job-rows.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
 import { jobStateIn, restoresAttempts } from "../../state/jobs/job-state.ts";
-import { lineOf, linesIn, pagesMax, rangeOfPages, recordIn } from "../../state/jobs/step-pages.ts";
+import {
+  isOrdered,
+  lineOf,
+  linesIn,
+  pagesMax,
+  rangeOfPages,
+  recordIn,
+} from "../../state/jobs/step-pages.ts";
 import { failedOperationIn } from "../../store/failure-reason.ts";
 import { badRequest, notApplied, type Failure, type Result } from "../../store/failure.ts";
 import {
@@ -40,6 +49,7 @@ import { contentText, dateText } from "./job-text.ts";
 import { findNewestJob } from "./named-jobs.ts";
 import { accessTo, type QueueAccess } from "./queue-access.ts";
 import { valueJsonIn } from "./signal-value.ts";
+import { readPages } from "./stored-steps.ts";
 import { tokenOfJob } from "./token-operations.ts";
 
 /** The id in the keys of the job. Null unless the job waits, runs or has failed. */
@@ -54,11 +64,12 @@ interface StepsQuery {
   readonly id?: string | undefined;
   readonly token?: string | undefined;
   readonly after?: number | undefined;
+  readonly version?: number | undefined;
 }
 
 async function readSteps(
   access: QueueAccess,
-  { id, token, after = 0 }: StepsQuery,
+  { id, token, after = 0, version = 1 }: StepsQuery,
 ): Promise<Result<v.InferOutput<typeof jobSteps>>> {
   if ((id === undefined) === (token === undefined))
     return badRequest("name the job; give either `id` or `token`", "id");
@@ -75,9 +86,24 @@ async function readSteps(
   const state = held?.op === "get" && held.row !== null ? jobStateIn(held.row.value) : null;
   if (token !== undefined && state === null) return lostJob;
   const lines = pages?.op === "range" ? pages.rows.flatMap((row) => [...linesIn(row.value)]) : [];
+  const isOldWorker = state !== null && version < stepsVersion;
+  if (isOldWorker && lines.some(isOrdered))
+    return badRequest(
+      "an older worker would misread the steps of this job; upgrade it to 2.0 or later",
+      "version",
+    );
+  const origin = state?.failure && !isOldWorker && after === 0 ? originOfFailed(queue) : null;
+  const ofOrigin = origin === null ? [] : await readPages(store, origin, own);
+  // The worker of a queue of failed jobs may have no right on the first queue.
+  if ("ok" in ofOrigin && ofOrigin.code !== "forbidden") return ofOrigin;
+  const inherited = recordsIn(
+    "ok" in ofOrigin ? [] : ofOrigin.flatMap((page) => [...linesIn(page)]),
+  );
   return {
     ok: true,
-    records: lines.slice(after).map(recordIn).filter(isRecord),
+    records: recordsIn(lines.slice(after)),
+    inherited: origin === null ? undefined : inherited.filter(({ kind }) => kind === "step"),
+    retryMs: state?.retryMs && [...state.retryMs],
     count: lines.length,
     wallMs: clocksOf(node).wallMs,
     restoresAttempts: state === null ? undefined : restoresAttempts(state),
@@ -92,17 +118,33 @@ const stepRecord = namedObject("StepRecord", {
   untilMs: optionalField(natural, "The wall time at which a sleep or a wait ends."),
   ...contentProperties,
   problem: optionalField(v.picklist(stepProblems), "Why a wait or a child has no value."),
-  error: optionalField(v.string(), "The last error of a child that has failed."),
+  error: optionalField(
+    v.string(),
+    "The error of a `try`, or the last error of a child that has failed.",
+  ),
   count: optionalField(natural, "The number of children that this record has added."),
   total: optionalField(natural, "The number of all children with this name."),
   link: v.optional(v.string()),
+  holdMs: optionalField(natural, "How long a replay waits here for the call."),
+  order: v.optional(v.picklist(stepOrders)),
 });
 
 /** A page is an ordinary key, so a program may have written anything there. */
 const isRecord = (record: StepRecord | null): record is StepRecord => v.is(stepRecord, record);
 
+const recordsIn = (lines: readonly Uint8Array[]): StepRecord[] =>
+  lines.map(recordIn).filter(isRecord);
+
 const jobSteps = namedObject("JobSteps", {
   records: documented(v.array(stepRecord), "In the order of storing."),
+  inherited: optionalField(
+    v.array(stepRecord),
+    "With `token`, in a queue of failed jobs: the steps that the job has stored before it failed.",
+  ),
+  retryMs: optionalField(
+    v.array(natural),
+    "With `token`: the pauses between the attempts of the job.",
+  ),
   count: documented(natural, "The number of all records."),
   wallMs: documented(natural, "The time of day on which the nodes agree."),
   restoresAttempts: optionalField(
@@ -122,6 +164,10 @@ export const getSteps = operation({
     id: v.optional(jobIdField),
     token: v.optional(tokenOfJob),
     after: optionalField(countField(0, 1_000_000), "The number of records to leave out."),
+    version: optionalField(
+      countField(1, 1_000),
+      `With \`token\`: ${stepsVersion} if the worker follows records with \`holdMs\`. Otherwise it cannot read such records.`,
+    ),
   },
   answer: jsonKind("The records.", jobSteps),
   errors: { ...noJob, 409: "No job has this token." },

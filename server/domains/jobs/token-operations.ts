@@ -7,7 +7,7 @@ import { operation, ownCommand } from "../../api/operations/command.ts";
 import { booleanField, listField, pauseField } from "../../api/operations/common-fields.ts";
 import { wallTimeField } from "../../api/operations/job-fields.ts";
 import { jsonContent, sendOperation } from "../../api/operations/sending.ts";
-import { stepNameField } from "../../api/operations/step-fields.ts";
+import { holdField, stepNameField } from "../../api/operations/step-fields.ts";
 import { partsOfToken } from "../../state/commands/job-rows.ts";
 import { badRequest } from "../../store/failure.ts";
 import {
@@ -110,14 +110,24 @@ export const suspendJob = operation({
         listField(stepNameField, waitNamesMax),
         "The names that the job shows.",
       ),
+      lateCall: optionalField(
+        stepNameField,
+        "Stores a `begin` with this name: the handler has made the call after the job was suspended.",
+      ),
+      holdMs: optionalField(holdField, "How long a replay waits for `lateCall`."),
     },
   },
   answer: writtenKind("The new token.", movedJob),
   errors: lost,
-  run: async (_, { queue, token, at, wakeAt, waitsFor }, call) =>
-    (at ?? wakeAt) === undefined
-      ? badRequest("the job would never be due; give `at` or `wakeAt`", "at")
-      : jobsOf(call).move(queue, token, { kind: "suspend", ms: at, wakeAt, waitsFor }, call.once),
+  async run(_, { queue, token, at, wakeAt, waitsFor, lateCall: name, holdMs }, call) {
+    if ((at ?? wakeAt) === undefined)
+      return badRequest("the job would never be due; give `at` or `wakeAt`", "at");
+    const move = { kind: "suspend", ms: at, wakeAt, waitsFor } as const;
+    if ((name ?? holdMs) === undefined) return jobsOf(call).move(queue, token, move, call.once);
+    if (name === undefined || holdMs === undefined)
+      return badRequest("`lateCall` and `holdMs` belong together; give both or none", "holdMs");
+    return jobsOf(call).moveWithCall(queue, token, { name, holdMs, move }, call.once);
+  },
 });
 
 export const giveJobBack = operation({

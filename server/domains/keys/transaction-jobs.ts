@@ -6,6 +6,7 @@ import {
   withPutsOfJobs,
   type RequestedTransaction,
 } from "../../api/operations/requested-transaction.ts";
+import { heldBack } from "../../api/operations/step-fields.ts";
 import { jobValueKey } from "../../state/commands/job-rows.ts";
 import type { TransactionCommand } from "../../state/commands/transaction.ts";
 import { oneResultEach } from "../../state/earlier/job-additions.ts";
@@ -57,6 +58,10 @@ export async function transactWithJobs(
 ): Promise<JsonAnswer> {
   const forms = await loggedForms(store, jobs);
   if (!forms.ok) return forms;
+  const isOrdered = sent.then.some(
+    (each) => each.op === "putStep" && each.step.holdMs !== undefined,
+  );
+  if (isOrdered && !jobs.replica.hasJobRecords) return heldBack("holdMs");
   const done = await store.transact(forms.logged(sent), once);
   if (!done.ok) {
     const detail = splitQueueIn(done, sent);

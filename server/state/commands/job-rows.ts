@@ -74,6 +74,8 @@ export interface JobState {
   readonly groupMax?: number | undefined;
   /** Set once a step is stored: the lost leases that steps have cleared. */
   readonly clearedLeases?: number | undefined;
+  /** The attempts that have ended with an error, and that steps have restored. */
+  readonly clearedErrors?: number | undefined;
   /** Set while the job waits between two steps. */
   readonly suspension?: JobSuspension | undefined;
   /** Set while the job has to report its end to another job. */

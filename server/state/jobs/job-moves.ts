@@ -291,7 +291,8 @@ export function destinationOf(
       return after(pauseMsDefault, { ...state, isGivenBack: true });
     case "suspend": {
       const suspension = { wakeAt, waitsFor, sinceMs: clocks.wallMs };
-      const waiting = { ...untriedState(state), suspension };
+      // A job that is suspended again has got its attempt back already.
+      const waiting = { ...(state.suspension ? state : untriedState(state)), suspension };
       return { queue, lane: wallLane(priority), dueMs: ms ?? neverMs, state: waiting };
     }
     case "retry":
@@ -337,6 +338,7 @@ function retryOf(failed: JobState): Placing {
     isTaken: undefined,
     lostLeases: undefined,
     clearedLeases: failed.clearedLeases && 0,
+    clearedErrors: undefined,
     retryMs,
     failure: undefined,
   };

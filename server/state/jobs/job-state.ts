@@ -75,6 +75,7 @@ function parsedState(bytes: Uint8Array): JobState {
   return {
     ...state,
     clearedLeases: countOf(fields["clearedLeases"]),
+    ...("clearedErrors" in fields && { clearedErrors: countOf(fields["clearedErrors"]) }),
     suspension: suspensionOf(fieldsOf(fields["suspension"])),
     parent: parentOf(fieldsOf(fields["parent"])),
   };
@@ -149,21 +150,31 @@ export function takenForms(before: JobState): StateForms {
   return forms;
 }
 
-/** A job that kills its process may store a step with a new name in each run. So steps clear only this number of lost leases. */
+/** A job that always fails may store a step with a new name in each run. So steps clear only this number of lost leases and errors. */
 export const clearedLeasesMax = 50;
 
-/** A stored step does not change the result, so it holds until the next take. */
-export const restoresAttempts = ({ clearedLeases = 0, lostLeases = 0 }: JobState): boolean =>
-  clearedLeases + lostLeases < clearedLeasesMax;
+/** Whether the next stored step restores the attempts. */
+export const restoresAttempts = ({
+  clearedLeases = 0,
+  clearedErrors = 0,
+  lostLeases = 0,
+}: JobState): boolean => clearedLeases + clearedErrors + lostLeases < clearedLeasesMax;
 
-/** The state after a stored step, in which the running attempt counts as the first. It is `state` itself if nothing changes. */
-export function steppedState(state: JobState): JobState {
+/**
+ * The state after a stored step, in which the running attempt counts as the first. It is `state` itself if nothing changes.
+ * A record of 1.4.0 clears errors without counting them.
+ */
+export function steppedState(state: JobState, countsErrors: boolean): JobState {
   const { attempt, clearedLeases, lostLeases = 0 } = state;
   const isRestored = attempt === 1 && lostLeases === 0;
   if (isRestored || !restoresAttempts(state))
     return clearedLeases === undefined ? { ...state, clearedLeases: 0 } : state;
   const cleared = (clearedLeases ?? 0) + lostLeases;
-  return { ...state, attempt: 1, lostLeases: undefined, clearedLeases: cleared };
+  const restored = { ...state, attempt: 1, lostLeases: undefined, clearedLeases: cleared };
+  const errors = countsErrors ? attempt - 1 - lostLeases : 0;
+  return errors > 0
+    ? { ...restored, clearedErrors: (state.clearedErrors ?? 0) + errors }
+    : restored;
 }
 
 /** A suspended job has used no attempt, but it has begun. */

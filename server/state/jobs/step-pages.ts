@@ -46,6 +46,9 @@ export const lineOf = ({ kind, name, at, ...rest }: StepRecord): Uint8Array =>
 const bufferOf = ({ buffer, byteOffset, byteLength }: Uint8Array): Buffer =>
   Buffer.from(buffer, byteOffset, byteLength);
 
+/** Whether a page or a line has a record that a worker of 1.4.0 would misread. */
+export const isOrdered = (lines: Uint8Array): boolean => bufferOf(lines).includes(',"holdMs":');
+
 /** The lines of a page, without their ends. */
 export function* linesIn(page: Uint8Array): Generator<Uint8Array> {
   for (let start = 0, end; (end = page.indexOf(lineFeed, start)) >= 0; start = end + 1)

@@ -21,7 +21,7 @@ import type { Row } from "../commands/row.ts";
 import type { AppendStepOperation, TransactionOperationResult } from "../commands/transaction.ts";
 import type { RowReader, Rows } from "../rows/rows.ts";
 import { jobStateIn, steppedState } from "./job-state.ts";
-import { lineOf, recordIn, StepPages } from "./step-pages.ts";
+import { isOrdered, lineOf, recordIn, StepPages } from "./step-pages.ts";
 
 /** Whether the job waits, runs or has failed. Its pages stay for that time. */
 export const isUnfinished = (rows: RowReader, queue: string, id: string): boolean =>
@@ -43,7 +43,8 @@ export function appendStep(
     return isSignal ? { op: "put", created: false, revision } : rejected("stepStored", null);
   if (pages.bytes + line.length > stepsBytesMax) return rejected("stepsFull", null, stepsBytesMax);
   pages.append(rows, line, revision);
-  const stepped = state && steppedState(state);
+  // Only the feature `job-records` admits an ordered record.
+  const stepped = state && steppedState(state, isOrdered(line));
   if (held && stepped && stepped !== state)
     rows.put(
       { key: held.key, value: jobStateBytes(stepped), contentType: held.contentType },
@@ -55,7 +56,10 @@ export function appendStep(
 /** Whether the wait for this signal has timed out. Only a worker stores that timeout, and none may be running. */
 function isTooLate(pages: StepPages, line: Uint8Array): boolean {
   const signal = recordIn(line);
-  const wait = signal && pages.inPlaceOf(lineOf({ ...signal, kind: "wait" }));
+  const wait =
+    signal?.kind === "begin"
+      ? null
+      : signal && pages.inPlaceOf(lineOf({ ...signal, kind: "wait" }));
   return (wait?.untilMs ?? Infinity) <= (signal?.storedMs ?? 0);
 }
 

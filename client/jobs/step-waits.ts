@@ -1,0 +1,51 @@
+/** `job.sleep` and `job.waitFor`. Each stores its deadline, waits, and stores its end. */
+
+import { badArgument } from "../values/error.ts";
+import type { StepRecord } from "../wire/step-records.ts";
+import type { Call, JobSteps } from "./job-steps.ts";
+import { unstoredFailure } from "./step-attempts.ts";
+
+/** Makes a deadline of the present time of day. */
+type Deadline = (nowMs: number) => number;
+
+/** Null if the call may store the first record of a wait. */
+export function obstacleOfWait(steps: JobSteps, call: Call): Promise<never> | null {
+  // The step would keep its worker for the whole wait. During a hold, programs of 1.4.0 must still run.
+  if (call.outer === undefined || !steps.store.isOrdered)
+    return steps.obstacle(call) ?? unstoredFailure(steps);
+  const detail = `the wait ${JSON.stringify(call.name)} is inside the step ${JSON.stringify(call.outer.name)}; call it from the handler`;
+  return steps.fail(badArgument(detail, "name"));
+}
+
+/** The first run decides the deadline. */
+async function begin(steps: JobSteps, call: Call, kind: "sleep" | "wait", deadline: Deadline) {
+  if (!steps.store.hasRead) await steps.read();
+  const fields = { kind, ...steps.fieldsOf(call, false) };
+  const record: StepRecord =
+    steps.history.get(fields) ??
+    (await (obstacleOfWait(steps, call) ??
+      steps.write({ ...fields, untilMs: deadline(steps.store.latestMs) })));
+  return { untilMs: record.untilMs ?? 0, isOld: record.holdMs === undefined };
+}
+
+export async function endWait(steps: JobSteps, call: Call): Promise<void> {
+  await steps.write({ kind: "end", ...steps.fieldsOf(call, true) });
+}
+
+export async function sleep(steps: JobSteps, call: Call, deadline: Deadline): Promise<void> {
+  await steps.wait(call, await begin(steps, call, "sleep", deadline));
+  await endWait(steps, call);
+}
+
+export async function awaitSignal(steps: JobSteps, call: Call, deadline: Deadline): Promise<void> {
+  const place = { kind: "signal", name: call.name, at: 0 } as const;
+  const begun = await begin(steps, call, "wait", deadline);
+  await steps.wait(call, {
+    ...begun,
+    endedMs: () => steps.history.timeOf(place),
+    missing: () => 1,
+  });
+  // The timeout takes the place of the signal, so only one of them counts.
+  await steps.write({ ...place, ...steps.fieldsOf(call, true), problem: "timeout" });
+  if (steps.history.endOf(call.name) === undefined) await endWait(steps, call);
+}
