@@ -197,7 +197,6 @@ async function loadFor(loadSeconds: number): Promise<number> {
     const words: JobLoad = {
       ...{ store: "kv", ports: [await cluster.port("leader")], processIds: [], packages: "" },
       ...{ concurrency: Number(flags.jobs), seconds: loadSeconds, access: nodes.access },
-      sharesRevisions: flags["shared-revisions"],
       groups: Number(flags.groups),
     };
     const output = await outputOfLoad("node", new URL("jobs/load.ts", import.meta.url), words);

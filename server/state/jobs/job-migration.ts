@@ -38,7 +38,10 @@ export function jobInKeys(rows: RowReader, queue: string, token: string): Job | 
   const content = rows.get(jobValueKey(queue, parts.id));
   const place = { token, stateBytes: state.value };
   return (
-    content && { ...newJob({ queue, ...parts }, place, content, state.revision), isKeys: true }
+    content && {
+      ...newJob({ queue, ...parts }, place, content, { revision: state.revision }),
+      isKeys: true,
+    }
   );
 }
 

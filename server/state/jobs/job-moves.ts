@@ -141,7 +141,8 @@ function putJob(
   }
   const place = { queue, lane, dueMs, ordinal, id };
   const token = tokenOf(place);
-  jobs.change(jobs.find(queue, id), newJob(place, { token, stateBytes }, operation, revision));
+  const job = newJob(place, { token, stateBytes }, operation, { revision });
+  jobs.change(jobs.find(queue, id, job.key), job);
   return { op, token, isAdded: true };
 }
 
@@ -367,7 +368,7 @@ function moveJob(scope: JobScope, operation: MoveJobOperation): TransactionOpera
   } else {
     const content = { value: jobs.valueOf(job), contentType: job.contentType };
     jobs.change(job, null);
-    jobs.change(jobs.find(to.queue, job.id), newJob(place, stored, content, revision));
+    jobs.change(jobs.find(to.queue, job.id), newJob(place, stored, content, { revision }));
   }
   return { op, isMoved: true, token: hasFailed ? null : stored.token };
 }

@@ -40,6 +40,8 @@ export interface JobPlace extends Omit<TokenParts, "id"> {
 }
 
 export interface Job extends QueuedJob, JobPlace {
+  /** The key of the record. The runtime hashes a text only once, so each move uses this one. */
+  readonly key: string;
   /** Null if the value has a row of its own, and does not change. */
   readonly value: Uint8Array | null;
   readonly valueBytes: number;
@@ -52,6 +54,7 @@ export interface Job extends QueuedJob, JobPlace {
 
 /** The job after a move, as a record. Every job is made here or in `newJob`, so that all have one shape. */
 export const movedJob = (job: Job, to: JobPlace, revision: Index): Job => ({
+  key: job.key,
   queue: job.queue,
   id: job.id,
   token: to.token,
@@ -74,8 +77,9 @@ export const newJob = (
   { queue, id, lane, dueMs, ordinal }: QueuedJob,
   { token, stateBytes }: Pick<JobPlace, "token" | "stateBytes">,
   { value, contentType }: JobContent,
-  revision: Index,
+  { revision, key = recordKeyOf(queue, id) }: { readonly revision: Index; readonly key?: string },
 ): Job => ({
+  key,
   queue,
   id,
   token,
@@ -138,7 +142,7 @@ export function jobInRecord(queue: string, row: Row): Job | null {
   const valueBytes = bytes.readUInt32LE(stateAt - 4);
   const stateBytes = row.value.subarray(stateAt, valueAt);
   const content = { value: row.value.subarray(valueAt), contentType: row.contentType };
-  const job = newJob({ queue, ...parts }, { token, stateBytes }, content, row.revision);
+  const job = newJob({ queue, ...parts }, { token, stateBytes }, content, row);
   const value = valueBytes > inlineBytesMax ? null : job.value;
   return { ...job, value, valueBytes, createRevision: row.createRevision };
 }

@@ -39,7 +39,6 @@ import {
   largeValueKeyOf,
   movedJob,
   newJob,
-  recordKeyOf,
   type Job,
 } from "./job-record.ts";
 import { StoredJobs, type JobReader } from "./stored-jobs.ts";
@@ -96,7 +95,7 @@ export class JobTable extends StoredJobs implements Jobs {
 
   #store(before: Job | null, after: Job | null): void {
     const { rows, unwatched, revision } = this.#options;
-    const { queue, id } = (before ?? after) as Job;
+    const { key, queue, id } = (before ?? after) as Job;
     const [order, news] = [this.orderOf(queue), this.#newsOf(queue)];
     if (before?.isKeys === true) {
       rows.remove(dueKey(queue, before.token));
@@ -108,7 +107,6 @@ export class JobTable extends StoredJobs implements Jobs {
         unwatched.remove(largeValueKeyOf(queue, id));
     }
     news.hasMoved ||= before !== null;
-    const key = recordKeyOf(queue, id);
     if (after === null) {
       news.left.push(id);
       return void unwatched.remove(key);
@@ -162,7 +160,7 @@ export class JobTable extends StoredJobs implements Jobs {
       // A program has deleted the value. No take removes this state any more, so it would hold up its group for ever.
       const content = { value: noBytes, contentType: null };
       this.#jobGroups.afterRemoval(
-        newJob(place, { token, stateBytes: state.value }, content, revision),
+        newJob(place, { token, stateBytes: state.value }, content, { revision }),
       );
       rows.remove(key);
     }

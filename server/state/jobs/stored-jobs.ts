@@ -24,7 +24,8 @@ import {
 } from "./job-record.ts";
 
 export interface JobReader {
-  find(queue: string, id: string): Job | null;
+  /** `key` is the key of its record, if the caller has it. */
+  find(queue: string, id: string, key?: string): Job | null;
   withToken(queue: string, token: string): Job | null;
   /** Whether a job, or a plain key in the place of its value, has the id. */
   has(queue: string, id: string): boolean;
@@ -47,8 +48,8 @@ const scannedRowsMax = 1_000;
 export class StoredJobs implements JobReader {
   readonly #rows: RowReader;
   readonly #orders = new Map<string, JobOrder>();
-  /** By the key before all jobs of a millisecond: the job that has got the last ordinal. */
-  readonly #lastJobs = new Map<string, Pick<TokenParts, "id" | "ordinal">>();
+  /** By lane: the jobs that have got an ordinal. Those of an overlay are not in the order yet. */
+  readonly #placed = new Map<string, QueuedJob[]>();
   #isMigrating: boolean | null = null;
 
   constructor(rows: RowReader) {
@@ -65,8 +66,8 @@ export class StoredJobs implements JobReader {
     return (this.#isMigrating ??= isMigrating(this.#rows));
   }
 
-  find(queue: string, id: string): Job | null {
-    const row = this.#rows.get(recordKeyOf(queue, id));
+  find(queue: string, id: string, key = recordKeyOf(queue, id)): Job | null {
+    const row = this.#rows.get(key);
     return row && (jobInRecord(queue, row) ?? jobInKeys(this.#rows, queue, tokenInRecord(row)));
   }
 
@@ -113,11 +114,12 @@ export class StoredJobs implements JobReader {
   }
 
   nextOrdinal({ queue, lane, dueMs, id }: Omit<QueuedJob, "ordinal">): number {
-    const start = jobToken(dueMs, "", lane);
-    const moment = dueKey(queue, start);
-    const last = this.#lastJobs.get(moment) ?? this.#lastJobFrom(queue, start);
+    const placed = this.#placed.get(lane) ?? [];
+    const last =
+      placed.findLast((job) => job.dueMs === dueMs && job.queue === queue) ??
+      this.#lastJobFrom(queue, jobToken(dueMs, "", lane));
     const ordinal = last === null ? 0 : Math.min(ordinalMax, last.ordinal + (id > last.id ? 0 : 1));
-    this.#lastJobs.set(moment, { id, ordinal });
+    if (placed.push({ queue, lane, dueMs, ordinal, id }) === 1) this.#placed.set(lane, placed);
     return ordinal;
   }
 
