@@ -7,7 +7,7 @@
  * | put of a state | moves the job with its id. Otherwise the two keys become a record, as soon as both exist |
  * | put of other bytes in the place of a state | removes the job, and is a plain key |
  * | put of a value | replaces the value of the job. Without a job, it is a plain key |
- * | delete of a state | removes the job at the end of the entry, unless a put moves it |
+ * | delete of a state | removes the job before the next operation on jobs, or at the end of the entry, unless a put moves it first |
  * | delete of a value | removes the job |
  */
 
@@ -66,7 +66,9 @@ export class JobKeys extends JobView {
     return (this.#parts = { table, observers });
   }
 
+  /** An operation on jobs must not find a job whose state an earlier operation has deleted. */
   override get jobs(): JobTable {
+    this.#removeLeaving();
     return this.#open.table;
   }
 
@@ -89,7 +91,7 @@ export class JobKeys extends JobView {
 
   /** The state of the job with this id. */
   stateOf(queue: string, id: string): Row | null {
-    const job = this.jobs.find(queue, id);
+    const job = this.stored.find(queue, id);
     return job && stateRowOf(dueKey(queue, job.token), job);
   }
 
@@ -101,7 +103,7 @@ export class JobKeys extends JobView {
     if (named !== null) return this.#putValue(named, row, revision);
     // The record would hide the key.
     const replaced = place && this.revisions(row.key);
-    const job = place && this.jobs.withToken(place.queue, tokenOf(place));
+    const job = place && this.stored.withToken(place.queue, tokenOf(place));
     if (job !== null) this.#removeJob(job);
     this.#open.observers.beforeKeyChange(row.key);
     const before = super.put(row, revision) ?? replaced;
@@ -110,7 +112,7 @@ export class JobKeys extends JobView {
   }
 
   #putState(place: QueuedJob, row: NewRow, revision: Index): RowRevisions | null {
-    const [{ jobs }, { queue, id }] = [this, place];
+    const [{ stored: jobs }, { queue, id }] = [this, place];
     const [key, token, before] = [recordKeyOf(queue, id), tokenOf(place), this.revisions(row.key)];
     const job = jobs.find(queue, id) ?? this.#leaving?.get(key) ?? jobs.withToken(queue, token);
     this.#leaving?.delete(key);
@@ -131,12 +133,10 @@ export class JobKeys extends JobView {
     row: NewRow,
     revision: Index,
   ): RowRevisions | null {
-    const job = this.jobs.find(queue, id);
+    const job = this.stored.find(queue, id);
     if (job !== null) {
       const before = this.revisions(row.key);
-      const { value, contentType } = row;
-      const filled = { ...job, value, valueBytes: value.length, contentType };
-      this.jobs.change(job, movedJob(filled, job, revision));
+      this.stored.fill(job, row);
       return before;
     }
     const before = super.put(row, revision);
@@ -150,7 +150,7 @@ export class JobKeys extends JobView {
     const job = jobInKeys(this.#rows, queue, token);
     if (job === null) return false;
     for (const key of [dueKey(queue, token), jobValueKey(queue, job.id)]) super.remove(key);
-    this.jobs.change(null, movedJob(job, job, this.#entry.revision));
+    this.stored.change(null, movedJob(job, job, this.#entry.revision));
     return true;
   }
 
@@ -164,7 +164,7 @@ export class JobKeys extends JobView {
       if (before !== null) this.#open.observers.afterKeyChange(key, -1);
       return before;
     }
-    const [{ jobs }, { queue, id }] = [this, named];
+    const [{ stored: jobs }, { queue, id }] = [this, named];
     const [before, record] = [this.revisions(key), recordKeyOf(queue, id)];
     if (before === null) return null;
     const job = place ? jobs.withToken(queue, tokenOf(place)) : this.#jobWith(queue, id);
@@ -181,22 +181,27 @@ export class JobKeys extends JobView {
   }
 
   #jobWith(queue: string, id: string): Job | null {
-    return this.jobs.find(queue, id) ?? this.#leaving?.get(recordKeyOf(queue, id)) ?? null;
+    return this.stored.find(queue, id) ?? this.#leaving?.get(recordKeyOf(queue, id)) ?? null;
   }
 
   #removeJob(job: Job): void {
     this.#leaving?.delete(recordKeyOf(job.queue, job.id));
-    this.jobs.change(job, null);
+    this.stored.change(job, null);
+  }
+
+  #removeLeaving(): void {
+    if (this.#leaving === null) return;
+    for (const { queue, token } of this.#leaving.values()) {
+      const job = this.stored.withToken(queue, token);
+      if (job !== null) this.#removeJob(job);
+    }
+    this.#leaving = null;
   }
 
   finish(): void {
     if (this.#parts === null) return;
     const { table, observers } = this.#parts;
-    for (const { queue, token } of this.#leaving?.values() ?? []) {
-      const job = table.withToken(queue, token);
-      if (job !== null) this.#removeJob(job);
-    }
-    this.#leaving = null;
+    this.#removeLeaving();
     observers.finish();
     table.finish();
   }

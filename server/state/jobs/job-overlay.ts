@@ -1,6 +1,8 @@
 /** Collects the changes of jobs in a transaction that may fail, or in the trial of a write, as `Overlay` does for rows. */
 
 import { must } from "../../base/assert.ts";
+import { dueKey, jobValueKey } from "../commands/job-rows.ts";
+import type { Row } from "../commands/row.ts";
 import type { TokenRange } from "./job-order.ts";
 import { recordKeyOf, type Job, type QueuedJob } from "./job-record.ts";
 import type { Jobs } from "./job-table.ts";
@@ -13,25 +15,38 @@ export class JobOverlay implements Jobs {
   readonly #base: JobReader;
   /** By the key of the record. Null if the job was removed. */
   readonly #jobs = new Map<string, Job | null>();
+  /** The changed rows of the transaction. Null if the row was deleted. */
+  readonly #rows: ReadonlyMap<string, Row | null>;
 
-  constructor(base: JobReader) {
+  constructor(base: JobReader, rows: ReadonlyMap<string, Row | null> = new Map()) {
     this.#base = base;
+    this.#rows = rows;
+  }
+
+  /** An earlier operation may have deleted the job through a key, for example with a range. */
+  #unlessDeleted(job: Job | null): Job | null {
+    if (job === null || this.#rows.size === 0) return job;
+    const keys = [dueKey(job.queue, job.token), jobValueKey(job.queue, job.id)];
+    return keys.some((key) => this.#rows.get(key) === null) ? null : job;
   }
 
   find(queue: string, id: string): Job | null {
     const changed = this.#jobs.get(recordKeyOf(queue, id));
-    return changed === undefined ? this.#base.find(queue, id) : changed;
+    return changed === undefined ? this.#unlessDeleted(this.#base.find(queue, id)) : changed;
   }
 
   withToken(queue: string, token: string): Job | null {
     const changed = this.#jobs.get(recordKeyOf(queue, token.slice(token.indexOf("-") + 1)));
-    if (changed === undefined) return this.#base.withToken(queue, token);
+    if (changed === undefined) return this.#unlessDeleted(this.#base.withToken(queue, token));
     return changed?.token === token ? changed : null;
   }
 
   has(queue: string, id: string): boolean {
     const changed = this.#jobs.get(recordKeyOf(queue, id));
-    return changed === undefined ? this.#base.has(queue, id) : changed !== null;
+    if (changed !== undefined) return changed !== null;
+    if (this.#rows.get(jobValueKey(queue, id)) === null || !this.#base.has(queue, id)) return false;
+    const job = this.#base.find(queue, id);
+    return this.#unlessDeleted(job) === job;
   }
 
   /** Of the stored jobs, only the first one is read. */
@@ -41,7 +56,8 @@ export class JobOverlay implements Jobs {
       job && key.startsWith(start) ? job.id : [],
     );
     for (const id of this.#base.idsWith(queue, prefix))
-      if (!this.#jobs.has(recordKeyOf(queue, id))) return [...ids, id].sort();
+      if (!this.#jobs.has(recordKeyOf(queue, id)) && this.has(queue, id))
+        return [...ids, id].sort();
     return ids.sort();
   }
 
@@ -70,14 +86,12 @@ export class JobOverlay implements Jobs {
 
   migrate(): void {}
 
-  overlay(): JobOverlay {
-    return new JobOverlay(this);
+  overlay(changes: ReadonlyMap<string, Row | null>): JobOverlay {
+    return new JobOverlay(this, changes);
   }
 
   /** Call it after the rows of the transaction are applied, because they may have changed the same jobs through their keys. */
-  applyChanges(): void {
-    // The trial of a write has only a reader, and applies nothing.
-    const jobs = this.#base as Jobs;
+  applyChanges(jobs: Jobs): void {
     for (const [before, after] of this.changes) {
       const { queue, id, token } = must(before ?? after, "a change has a job");
       const stored = jobs.find(queue, id) ?? (before && jobs.withToken(queue, token));

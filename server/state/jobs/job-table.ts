@@ -27,7 +27,7 @@ import {
   leaseLane,
   tokenOf,
 } from "../commands/job-rows.ts";
-import { noBytes } from "../commands/row.ts";
+import { noBytes, type Row } from "../commands/row.ts";
 import type { QueueNews } from "../rows/queue-news.ts";
 import type { JobsOfRows, Rows } from "../rows/rows.ts";
 import { JobGroups, laneOfState } from "./job-groups.ts";
@@ -93,6 +93,12 @@ export class JobTable extends StoredJobs implements Jobs {
     this.#store(before, after);
   }
 
+  /** A new value is no move, so no observer learns of it. */
+  fill(job: Job, { value, contentType }: Pick<Row, "value" | "contentType">): void {
+    const filled = { ...job, value, valueBytes: value.length, contentType };
+    this.#store(job, movedJob(filled, job, this.#options.revision));
+  }
+
   #store(before: Job | null, after: Job | null): void {
     const { rows, unwatched, revision } = this.#options;
     const { key, queue, id } = (before ?? after) as Job;
@@ -130,8 +136,8 @@ export class JobTable extends StoredJobs implements Jobs {
     return news;
   }
 
-  overlay(): JobOverlay {
-    return new JobOverlay(this);
+  overlay(changes: ReadonlyMap<string, Row | null>): JobOverlay {
+    return new JobOverlay(this, changes);
   }
 
   releaseJobGroups(): readonly string[] {
