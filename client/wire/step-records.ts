@@ -14,7 +14,7 @@
  * | `skip` | new code no longer makes this call | |
  * | `reopen` | the step has new attempts | |
  *
- * The kinds from `try` on, `holdMs` and `order` need the feature `job-records`. A worker of 1.4.0 would ignore them.
+ * The kinds from `try` on, `holdMs`, `nth` and `order` need the feature `job-records`. A worker of 1.4.0 would ignore them.
  */
 const oldKinds = ["step", "sleep", "wait", "signal", "children", "child"] as const;
 export const stepKinds = [...oldKinds, "try", "end", "begin", "skip", "reopen"] as const;
@@ -50,6 +50,8 @@ export interface StepRecord extends StepPlace {
   readonly untilMs?: number | undefined;
   /** How long a replay waits here for the call. Each record of a worker has it, except records of 1.4.0. */
   readonly holdMs?: number | undefined;
+  /** Its position among the records that have this field. The nodes accept only the next one. */
+  readonly nth?: number | undefined;
   /** `alone`: no other call was open. `none`: the call ends without waiting for earlier ends. */
   readonly order?: (typeof stepOrders)[number] | undefined;
   readonly value?: string | undefined;

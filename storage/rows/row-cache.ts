@@ -126,7 +126,7 @@ export class RowCache {
   }
 }
 
-/** Each step of a job reads all its earlier pages, so they are cached although they are large. */
+/** Each run and each signal of a job reads all its pages, so they are cached although they are large. */
 const isWorthCaching = ({ key, value: { byteLength } }: Row): boolean =>
   byteLength <= cachedValueBytesMax || (byteLength <= 2 * fullPageBytes && pageOfKey(key) !== null);
 

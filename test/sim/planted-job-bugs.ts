@@ -148,8 +148,8 @@ const bugs: readonly PlantedBug[] = [
     name: "a step whose response is lost commits twice",
     aim: "step-crashes",
     file: "server/state/jobs/step-records.ts",
-    find: "if (pages.inPlaceOf(line) !== null || (isSignal",
-    replace: "if ((isSignal && pages.inPlaceOf(line) !== null) || (isSignal",
+    find: 'if (nth !== nextNth(rows, end)) return "stored";',
+    replace: "void nextNth;",
   },
   {
     name: "a signal that precedes the suspension is missed",

@@ -62,6 +62,10 @@ export const stepFields = {
     holdField,
     "How long a replay waits here for the call. With it, the job needs a worker that follows the order of its records.",
   ),
+  nth: optionalField(
+    countField(0, 1_000_000),
+    "With `holdMs`: the number of stored records with `nth`. Another number fails with 409. The worker must then not repeat a kind and name itself.",
+  ),
   order: optionalField(
     v.picklist(stepOrders, "alone or none"),
     "With `holdMs`. `alone`: no other call was open. `none`: the call ends without waiting for earlier ends.",
@@ -103,9 +107,18 @@ export function stepProblem(step: StepValues, prefix: string): Failure | null {
     ...needed,
     ...optional,
     "holdMs",
-    ...(step.holdMs === undefined ? [] : ["order"]),
+    ...(step.holdMs === undefined ? [] : ["order", "nth"]),
   ];
-  for (const name of ["value", "untilMs", "at", "total", "error", "holdMs", "order"] as const) {
+  for (const name of [
+    "value",
+    "untilMs",
+    "at",
+    "total",
+    "error",
+    "holdMs",
+    "order",
+    "nth",
+  ] as const) {
     const field = prefix + name;
     if (step[name] !== undefined && !allowed.includes(name))
       return badRequest(`the kind ${step.kind} has no \`${field}\`; leave it out`, field);

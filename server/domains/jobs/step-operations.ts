@@ -126,6 +126,7 @@ const stepRecord = namedObject("StepRecord", {
   total: optionalField(natural, "The number of all children with this name."),
   link: v.optional(v.string()),
   holdMs: optionalField(natural, "How long a replay waits here for the call."),
+  nth: v.optional(natural),
   order: v.optional(v.picklist(stepOrders)),
 });
 

@@ -20,6 +20,7 @@ export const pagesMax = 1_000;
 const lineFeed = 10;
 /** The kind is the last field of a place. */
 const kindField = ',"kind":"';
+const nthField = ',"nth":';
 
 export const pageKey = (queue: string, id: string, number: number): string =>
   `${jobValueKey(queue, id)}.steps${String(number).padStart(3, "0")}`;
@@ -48,6 +49,9 @@ const bufferOf = ({ buffer, byteOffset, byteLength }: Uint8Array): Buffer =>
 
 /** Whether a page or a line has a record that a worker of 1.4.0 would misread. */
 export const isOrdered = (lines: Uint8Array): boolean => bufferOf(lines).includes(',"holdMs":');
+
+export const isOfSignal = (line: Uint8Array): boolean =>
+  bufferOf(line).includes(`${kindField}signal"`);
 
 /** The lines of a page, without their ends. */
 export function* linesIn(page: Uint8Array): Generator<Uint8Array> {
@@ -114,14 +118,55 @@ export class StepPages {
 
   /** Call it at most once. */
   append(rows: Rows, line: Uint8Array, revision: Index): void {
-    const last = this.#pages.at(-1);
-    const fits = last !== undefined && last.length < fullPageBytes;
-    const value = new Uint8Array((fits ? last.length : 0) + line.length);
-    if (fits) value.set(last);
-    value.set(line, value.length - line.length);
-    const key = pageKey(this.#queue, this.#id, this.#pages.length - Number(fits));
-    rows.put({ key, value, contentType: "application/x-ndjson" }, revision);
+    const end = { queue: this.#queue, id: this.#id, count: this.#pages.length };
+    appendLine(rows, { ...end, last: this.#pages.at(-1) }, line, revision);
   }
+}
+
+/** The number of pages of a job, and its last page. */
+interface PagesEnd {
+  readonly queue: string;
+  readonly id: string;
+  readonly count: number;
+  readonly last: Uint8Array | undefined;
+}
+
+/** Reads only the last page, so that a step takes the same time however many steps the job has. */
+export function endOfPages(rows: RowReader, queue: string, id: string): PagesEnd {
+  const has = (count: number): boolean =>
+    count <= pagesMax && rows.revisions(pageKey(queue, id, count - 1)) !== null;
+  let [count, stride] = [0, 1];
+  for (; has(count + stride); stride *= 2) count += stride;
+  while ((stride >>= 1) > 0) if (has(count + stride)) count += stride;
+  const last = count === 0 ? undefined : rows.get(pageKey(queue, id, count - 1))?.value;
+  return { queue, id, count, last };
+}
+
+/** The last `nth` in a page or a line. Null if it has none. */
+export function nthIn(lines: Uint8Array): number | null {
+  const bytes = bufferOf(lines);
+  const at = bytes.lastIndexOf(nthField) + nthField.length;
+  return at < nthField.length ? null : Number.parseInt(bytes.toString("latin1", at, at + 16), 10);
+}
+
+/** The `nth` that the next record of a worker must have. */
+export function nextNth(rows: RowReader, { queue, id, count, last }: PagesEnd): number {
+  for (let number = count - 1; number >= 0; number--) {
+    const page = number === count - 1 ? last : rows.get(pageKey(queue, id, number))?.value;
+    const nth = page === undefined ? null : nthIn(page);
+    if (nth !== null) return nth + 1;
+  }
+  return 0;
+}
+
+export function appendLine(rows: Rows, end: PagesEnd, line: Uint8Array, revision: Index): void {
+  const { queue, id, count, last } = end;
+  const fits = last !== undefined && last.length < fullPageBytes;
+  const value = new Uint8Array((fits ? last.length : 0) + line.length);
+  if (fits) value.set(last);
+  value.set(line, value.length - line.length);
+  const key = pageKey(queue, id, count - Number(fits));
+  rows.put({ key, value, contentType: "application/x-ndjson" }, revision);
 }
 
 export function removePages(rows: Rows, queue: string, id: string): void {

@@ -21,7 +21,18 @@ import type { Row } from "../commands/row.ts";
 import type { AppendStepOperation, TransactionOperationResult } from "../commands/transaction.ts";
 import type { RowReader, Rows } from "../rows/rows.ts";
 import { jobStateIn, steppedState } from "./job-state.ts";
-import { isOrdered, lineOf, recordIn, StepPages } from "./step-pages.ts";
+import {
+  appendLine,
+  endOfPages,
+  fullPageBytes,
+  isOfSignal,
+  isOrdered,
+  lineOf,
+  nextNth,
+  nthIn,
+  recordIn,
+  StepPages,
+} from "./step-pages.ts";
 
 /** Whether the job waits, runs or has failed. Its pages stay for that time. */
 export const isUnfinished = (rows: RowReader, queue: string, id: string): boolean =>
@@ -38,11 +49,10 @@ export function appendStep(
   const state = held && jobStateIn(held.value);
   if (isSignal && !isUnfinished(rows, queue, id)) return rejected("jobUnknown", null);
   if (!isSignal && state?.isTaken !== true) return rejected("jobLost", null);
-  const pages = new StepPages(rows, queue, id);
-  if (pages.inPlaceOf(line) !== null || (isSignal && isTooLate(pages, line)))
+  const problem = addLine(rows, { queue, id, isSignal, line }, revision);
+  if (problem === "full") return rejected("stepsFull", null, stepsBytesMax);
+  if (problem === "stored")
     return isSignal ? { op: "put", created: false, revision } : rejected("stepStored", null);
-  if (pages.bytes + line.length > stepsBytesMax) return rejected("stepsFull", null, stepsBytesMax);
-  pages.append(rows, line, revision);
   // Only the feature `job-records` admits an ordered record.
   const stepped = state && steppedState(state, isOrdered(line));
   if (held && stepped && stepped !== state)
@@ -51,6 +61,36 @@ export function appendStep(
       revision,
     );
   return { op: "put", created: true, revision };
+}
+
+/**
+ * A record with `nth` must follow the last record with one, so the earlier pages need no search for its place. Only a signal
+ * can take the place of such a record. A short record may exceed the limit within the last page.
+ */
+function addLine(
+  rows: Rows,
+  {
+    queue,
+    id,
+    isSignal,
+    line,
+  }: { readonly id: string } & Omit<AppendStepOperation, "op" | "token">,
+  revision: Index,
+): "stored" | "full" | null {
+  const nth = nthIn(line);
+  if (nth !== null) {
+    const end = endOfPages(rows, queue, id);
+    if (nth !== nextNth(rows, end)) return "stored";
+    if ((end.last?.length ?? 0) + line.length <= fullPageBytes && !isOfSignal(line)) {
+      appendLine(rows, end, line, revision);
+      return null;
+    }
+  }
+  const pages = new StepPages(rows, queue, id);
+  if (pages.inPlaceOf(line) !== null || (isSignal && isTooLate(pages, line))) return "stored";
+  if (pages.bytes + line.length > stepsBytesMax) return "full";
+  pages.append(rows, line, revision);
+  return null;
 }
 
 /** Whether the wait for this signal has timed out. Only a worker stores that timeout, and none may be running. */

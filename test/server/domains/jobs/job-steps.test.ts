@@ -64,6 +64,21 @@ test("a step commits once, and only with the present token of its job", async ()
   assert.is(new TextDecoder().decode(scene.store.rows.get("count")?.value), "1");
 });
 
+test("a numbered record commits only as the next one, also across pages of signals", async () => {
+  const { scene, step } = await takenScene();
+  const commit = async (nth: number) => {
+    const record = { ...step, name: `${nth}`, holdMs: 0, nth, value: "1".repeat(3_000) };
+    return (await scene.ask("POST", "/v1/txn", { then: [record] })).status;
+  };
+  for (let nth = 0; nth < 30; nth++) {
+    const statuses = [await commit(nth + 1), await commit(nth), await commit(nth), await commit(0)];
+    assert.equal(statuses, [409, 200, 409, 409]);
+    const value = "x".repeat(nth % 7 < 2 ? 20_000 : 1);
+    await scene.ok("POST", "q/signal", { id: "j", name: `${nth}`, value });
+  }
+  assert.is((await scene.ok("GET", "q/steps?id=j"))["count"], 60);
+});
+
 test("a repeated signal keeps its result, also after its job has ended", async () => {
   const { scene, token } = await takenScene();
   const send = (key: string) =>
