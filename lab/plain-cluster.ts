@@ -11,6 +11,7 @@ import type { Surroundings } from "./process/surroundings.ts";
 import { watchingIn } from "./process/watching.ts";
 import { epochMs } from "./simulated-globals.ts";
 import { CommittedChanges } from "./state/changes.ts";
+import { versionFeatures } from "./state/versions.ts";
 import type { StoryCluster } from "./story-cluster.ts";
 import { StoryWaits } from "./story-waits.ts";
 import type { Delivery } from "./world/network.ts";
@@ -104,10 +105,10 @@ export class PlainCluster extends SimCluster implements StoryCluster {
 
   /** Whether there is a leader, and every node accepts all requests. A new cluster first has to activate its features. */
   get isReady(): boolean {
-    const hasFeatures = ({ life }: SimProcess): boolean =>
-      automaticFeatures.every((name) =>
-        isActive(life?.replica.configurations.committed ?? null, name),
-      );
+    const hasFeatures = ({ life, installed }: SimProcess): boolean =>
+      automaticFeatures
+        .filter((name) => versionFeatures(installed).includes(name))
+        .every((name) => isActive(life?.replica.configurations.committed ?? null, name));
     return this.currentLeader !== null && this.machines.every(hasFeatures);
   }
 

@@ -165,6 +165,34 @@ const bugs: readonly PlantedBug[] = [
     find: "removePages(rows, queue, id);",
     replace: "void removePages;",
   },
+  {
+    name: "a slice of the migration skips the key at which the last one has ended",
+    aim: "migration",
+    file: "server/state/jobs/job-migration.ts",
+    find: "return { keys, next: key };",
+    replace: "return { keys, next: `${key} ` };",
+  },
+  {
+    name: "the migration counts a job in its group again",
+    aim: "migration",
+    file: "server/state/jobs/job-table.ts",
+    find: "this.#store(job, movedJob(job, job, revision));",
+    replace: "(this.#jobGroups.afterPut(job), this.#store(job, movedJob(job, job, revision)));",
+  },
+  {
+    name: "the migration leaves the value of a job as a key",
+    aim: "migration",
+    file: "server/state/jobs/job-table.ts",
+    find: "rows.remove(jobValueKey(queue, id));",
+    replace: "void jobValueKey;",
+  },
+  {
+    name: "the migration turns keys of a program into a job",
+    aim: "migration",
+    file: "server/state/jobs/job-migration.ts",
+    find: ' && isCount(fieldsOf(decodeJson(value))["attempt"]);',
+    replace: ";",
+  },
 ];
 
 export const plantedJobBugs: readonly PlantedBug[] = bugs.map((bug) => ({

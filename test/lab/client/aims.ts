@@ -30,8 +30,14 @@ export const clientAims = {
   "job-endings": { programs: ["job-endings"], faults: ["long-outage"] },
   "job-families": { programs: ["job-families"], faults: ["lose", "long-outage"] },
   "job-killers": { programs: ["job-killers"], faults: [] },
+  /** The seed adds the programs and faults of one of the `migratingAims`. */
+  migration: { programs: ["job-backlog"], faults: [] },
 } satisfies Record<string, { programs: string[]; faults: ClientFault[] }>;
 
 export type ClientAim = keyof typeof clientAims;
 
 export const clientAimNames = Object.keys(clientAims) as ClientAim[];
+
+export const migratingAims = clientAimNames.filter((aim) =>
+  /^(?:queue|turn|held|group|step)-/.test(aim),
+);

@@ -47,11 +47,11 @@ export class ClientFaults {
     return this.#connections.time.nowMs;
   }
 
-  /** Begins a fault that lasts for `ms`. Call the result after this time. */
-  begin(fault: ClientFault, ms: number): () => void {
+  /** Begins a fault that lasts for `ms`. Call the result after this time. Without `chosen`, it mostly strikes the leader. */
+  begin(fault: ClientFault, ms: number, chosen?: SimProcess): () => void {
     const { cluster } = this.#site;
     const random = this.#connections.random.stream("faults");
-    const node = random.float() < 0.7 ? cluster.leader : random.pick(cluster.machines);
+    const node = chosen ?? (random.float() < 0.7 ? cluster.leader : random.pick(cluster.machines));
     switch (fault) {
       case "freeze":
         node.pause(ms);

@@ -137,6 +137,21 @@ test("jobs end after long outages, and a last attempt can wait for other jobs", 
   });
 });
 
+test("jobs keep their promises while they migrate from keys to records", async () => {
+  await searchSeeds({
+    simulate: (seed) => simulateClients(seed, "migration"),
+    describe: describeClientRun,
+    hashOf: null,
+    states: [
+      ...["the migration takes several entries", "nodes die during the migration"],
+      ...["a job commits its effect", "jobs of a group run together"],
+      "a parent gets the results of its children",
+    ],
+    seedsMin: 6,
+    seedsMax: 60,
+  });
+});
+
 test("the first seed of every other aim holds", async () => {
   for (const aim of clientAimNames.filter(
     (each) =>

@@ -27,6 +27,8 @@
  * The aims `held-…` check the same for requests that wait at a node for their job.
  * The aims `group-…` check the order and the limits of groups, and the aims `step-…` check steps, signals and children.
  * The aims `job-…` have outages that outlast a call, and handlers that wait for other jobs or kill their process.
+ * The aim `migration` runs one of the aims from `queue-…` to `step-…` under a hold to 1.4.0, and ends the hold at a random time. The
+ * slices that then migrate the jobs are small, and nodes die between them.
  *
  * TLS, tokens, nodes of older versions and the connection pool of `fetch` are not simulated. The simulator runs on Bun. On
  * another runtime a seed is another run, because promises of streams settle in another order.
@@ -35,16 +37,19 @@
 // Has to be the first import.
 import type { AnyKind } from "../../../client/objects/kind.ts";
 import { afterPromises, simulateRuntime } from "./surroundings.ts";
+import type { SimProcess } from "../../../lab/process/process.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import { SimTime } from "../../../lab/world/time.ts";
 import { claim, Coverage, Trace } from "../../../lab/world/trace.ts";
-import { clientAims, type ClientAim } from "./aims.ts";
+import { migrationKey, sliceLimits } from "../../../server/state/jobs/job-migration.ts";
+import { clientAims, migratingAims, type ClientAim } from "./aims.ts";
 import { SimConnections } from "./connections.ts";
 import { ClientFaults, clientFaults, nodeFaults, type ClientFault } from "./faults.ts";
 import { keyCalls } from "./programs/keys.ts";
 import { lockHolders } from "./programs/locks.ts";
 import { mirrorReader } from "./programs/mirrors.ts";
 import { objectCallers, tagList } from "./programs/objects.ts";
+import { jobBacklog } from "./programs/queues/backlog.ts";
 import { jobEndings } from "./programs/queues/endings.ts";
 import { jobFamilies } from "./programs/queues/families.ts";
 import { jobGate } from "./programs/queues/gate.ts";
@@ -85,6 +90,7 @@ const aimedPrograms: Readonly<Record<string, Program>> = {
   "job-endings": jobEndings,
   "job-families": jobFamilies,
   "job-killers": jobKillers,
+  "job-backlog": jobBacklog,
 };
 
 /** New faults begin for this time. */
@@ -129,8 +135,16 @@ function drawPlan(random: SeededRandom): Plan {
 export async function simulateClients(seed: number, aim?: ClientAim): Promise<ClientRun> {
   const random = new SeededRandom(seed);
   const plan = { ...drawPlan(random), ...(aim && { ...clientAims[aim], aim }) };
-  const simulation = new ClientSimulation(random, plan);
-  return { seed, ...(await simulation.run()) };
+  if (aim !== "migration") return { seed, ...(await new ClientSimulation(random, plan).run()) };
+  const beside = clientAims[migratingAims[seed % migratingAims.length] as ClientAim];
+  const both = { ...plan, ...beside, programs: [...plan.programs, ...beside.programs] };
+  const realLimits = { ...sliceLimits };
+  Object.assign(sliceLimits, { keys: random.pick([5, 20]), jobs: random.pick([1, 3]) });
+  try {
+    return { seed, ...(await new ClientSimulation(random, both).run()) };
+  } finally {
+    Object.assign(sliceLimits, realLimits);
+  }
 }
 
 class ClientSimulation {
@@ -168,13 +182,15 @@ class ClientSimulation {
 
   async #play(): Promise<void> {
     const [time, site] = [this.#time, this.#site];
+    const isHeld = this.#plan.aim === "migration";
+    if (isHeld) for (const node of site.cluster.machines) node.installed = "older";
     site.start();
     while (!site.cluster.isReady) claim(time.step(endingMs), () => "no node was elected");
     const faults = new ClientFaults(site, this.#connections);
     const scene = new ClientScene({
       ...{ site, faults, coverage: this.#coverage, trace: this.#trace },
       random: this.#connections.random.stream("programs"),
-      needsOneEndpoint: nodeFaults.every((fault) => !this.#plan.faults.includes(fault)),
+      needsOneEndpoint: !isHeld && nodeFaults.every((fault) => !this.#plan.faults.includes(fault)),
     });
     setInterval(() => scene.checkDemands(), checkEveryMs);
     this.#direct(scene).catch(this.#fail);
@@ -191,6 +207,7 @@ class ClientSimulation {
     for (const [name, program] of Object.entries({ ...programs, ...aimedPrograms })) {
       if (running.has(name)) program(scene).then(() => running.delete(name), this.#fail);
     }
+    if (this.#plan.aim === "migration") await this.#endHold(scene);
     await this.#strike(scene);
     scene.isOver = true;
     const endMs = this.#time.nowMs + endingMs;
@@ -204,10 +221,35 @@ class ClientSimulation {
     if (this.#ended === "running") this.#ended = null;
   }
 
-  async #strike(scene: ClientScene): Promise<void> {
+  /** Some faults strike under the hold. Then the nodes restart one by one, and most migrations meet a crash. */
+  async #endHold(scene: ClientScene): Promise<void> {
+    const random = this.#connections.random.stream("end of the hold");
+    const crash = async (fault: ClientFault, node?: SimProcess): Promise<void> => {
+      const ms = 100 + random.below(1_000);
+      scene.note(`fault: ${fault}, ${ms} ms`);
+      const end = scene.faults.begin(fault, ms, node);
+      await scene.sleep(ms);
+      end();
+    };
+    await scene.sleep(1_000);
+    await this.#strike(scene, faultsMs * random.float());
+    for (const node of this.#site.cluster.machines) {
+      await scene.sleep(2_000 * random.float());
+      node.installed = "newer";
+      await crash("kill", node);
+    }
+    const position = () => scene.history.rowAt(migrationKey, scene.revision);
+    await scene.until(() => position() !== null);
+    await scene.sleep(1_000 * random.float());
+    if (position()?.value.length === 0 || random.below(4) === 0) return;
+    this.#coverage.add("nodes die during the migration");
+    await crash(random.pick(["kill", "outage"]));
+  }
+
+  async #strike(scene: ClientScene, forMs = faultsMs): Promise<void> {
     const { faults } = scene;
     const random = this.#connections.random.stream("times of faults");
-    const endMs = this.#time.nowMs + faultsMs;
+    const endMs = this.#time.nowMs + forMs;
     for (let count = 0; ; count++) {
       await scene.sleep(6_000 * random.float());
       if (this.#time.nowMs > endMs) return;
