@@ -4,6 +4,7 @@ import * as v from "valibot";
 import { jsonKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import { isKeyText } from "../../api/operations/common-fields.ts";
+import { afterKey } from "../../state/commands/key-range.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
 import { jobHistoryKey, jobHistoryMs } from "../../state/jobs/job-history.ts";
 import { migrationKey } from "../../state/jobs/job-migration.ts";
@@ -44,7 +45,7 @@ export const keepJobHistory = operation({
     const allowed = await store.list({ prefix, limit: 1, keysOnly: true, earlyEnd: "anywhere" });
     if (!allowed.ok) return notApplied(allowed);
     const { replica } = node.jobs;
-    const found = await replica.list({ start: jobHistoryKey, end: `${migrationKey} `, ...local });
+    const found = await replica.list({ prefix: "\0job-", end: afterKey(migrationKey), ...local });
     if (!found.ok) return notApplied(found);
     const rowOf = (key: string) => found.rows.find((row) => row.key === key);
     if (rowOf(migrationKey) === undefined) return { ok: true, isKept: false };
