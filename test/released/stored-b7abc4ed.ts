@@ -24,9 +24,11 @@ const rowRead = (key: string, fields: object): StoredRequest => ({
 });
 
 function keyReads({ keys, lease }: Keyspace, { hasLater }: Moment): StoredRequest[] {
-  const count = keys + (hasLater ? Object.keys(sample.laterRows).length : 0);
+  // A job that has migrated is no longer two keys.
+  const queued = Object.values(sample.jobs).filter(({ state }) => state !== "finished");
+  const count = keys - 2 * queued.length + (hasLater ? Object.keys(sample.laterRows).length : 0);
   return [
-    { what: "the number of keys", path: "/v1/kv?count=true", has: { count } },
+    { what: "the number of keys", path: "/v1/kv?count=true", has: { count }, soon: true },
     ...Object.entries(sample.expiresAt).map(([key, date]) =>
       rowRead(key, { expiresAtMs: Date.parse(date) }),
     ),

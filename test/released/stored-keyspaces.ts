@@ -64,7 +64,20 @@ export async function assertStoredHistory(
   node: ClusterNode,
   { history, tokens }: KeyspaceSample,
 ): Promise<void> {
-  await assertRequests(node, history, { tokens });
+  const counting = history.filter(({ what }) => what === "number of keys, from key-count");
+  await assertRequests(
+    node,
+    history.filter((each) => !counting.includes(each)),
+    { tokens },
+  );
+  if (counting.length === 0) return;
+  // The stored number includes the keys of jobs, which the migration removes.
+  const headers = { authorization: `Bearer ${tokens.ops}` };
+  await until("the stored number of keys follows the migration", 60_000, async () => {
+    const { count } = (await node.ask("GET", "/v1/kv?count=true", { headers })).json();
+    const { text } = await node.ask("GET", "/metrics", { headers });
+    return text.includes(`\nkv_keys ${String(count)}\n`);
+  });
 }
 
 /** Remembered responses, leases, locks, jobs and series. These requests change the data, so they work once. */
