@@ -119,6 +119,10 @@ const bench: Record<string, Program> = {
     summary: "steps of jobs that one program stores, beside DBOS on PostgreSQL",
     command: ["node", "test/bench/jobs/steps.ts"],
   },
+  "job-costs": {
+    summary: "a queue with many idle workers, delayed jobs or groups, and its memory",
+    command: ["node", "test/bench/jobs/costs.ts"],
+  },
   "job-backlog": {
     summary: "a take, a get of a job and a scrape with a thousand and with a million waiting jobs",
     command: ["node", "test/bench/jobs/backlog.ts"],

@@ -1,6 +1,12 @@
 /** Sets the limit on the taken jobs of a queue, and reads whether it is reached (`state/jobs/taken-jobs.ts`). */
 
-import { isWallLane, jobOfKey, rangesOfLane } from "../../state/commands/job-rows.ts";
+import {
+  dueKey,
+  isWallLane,
+  jobOfKey,
+  rangesOfLane,
+  tokenOfDueKey,
+} from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
 import { concurrencyKey } from "../../state/jobs/job-gate.ts";
@@ -16,7 +22,7 @@ import { clocksOf, type JobReplica } from "../../store/job-surroundings.ts";
 import type { JobWrite } from "../../store/jobs.ts";
 import { remove } from "./job-moves.ts";
 import type { QueueAccess } from "./queue-access.ts";
-import { lanesOf, local } from "./queue-lanes.ts";
+import { lanesOf, local, takenLanePrefix } from "./queue-lanes.ts";
 
 const encoder = new TextEncoder();
 
@@ -41,13 +47,22 @@ async function countEarlierJobs(access: QueueAccess): Promise<Failure | null> {
   const clocks = clocksOf(node);
   const found = await lanesOf(store, queue, { logMs: clocks.logMs });
   if (!found.ok) return found;
+  const prefix = await takenLanePrefix(node.replica);
+  if (typeof prefix !== "string") return prefix;
   for (const lane of found.lanes.filter((each) => !isWallLane(each))) {
-    const { later } = rangesOfLane(queue, lane, clocks);
+    const { later } = rangesOfLane(queue, prefix + lane, clocks);
     for (let after: string | null = null, more = true; more;) {
       const listed = await store.list({ ...later, after, ...local });
       if (!listed.ok) return listed;
       const taken = listed.rows.filter(({ value }) => isLeased(value));
-      const counted = await Promise.all(taken.map((state) => countJob(access, state)));
+      const counted = await Promise.all(
+        taken.map((state) =>
+          countJob(access, {
+            ...state,
+            key: dueKey(queue, tokenOfDueKey(queue, state.key).slice(prefix.length)),
+          }),
+        ),
+      );
       const failure = counted.find((each): each is Failure => !each.ok);
       if (failure !== undefined) return failure;
       ({ last: after, more } = listed);

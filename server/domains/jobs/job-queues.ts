@@ -179,7 +179,7 @@ export class JobQueues {
     const onNone = (): void => void (waited = true);
     // The search notices the jobs of other nodes, delays, open gates and the end of a token.
     const search = (ms: number, until: AbortSignal) =>
-      this.awaitDue(queue, { waitMs: ms, gone: until, onNone });
+      this.awaitDue(queue, { waitMs: ms, gone: until, onNone, isHeld: true });
     const leave = (): void => waiting?.end(false);
     gone.addEventListener("abort", leave);
     if (gone.aborted) leave();

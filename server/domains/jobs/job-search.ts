@@ -4,8 +4,9 @@
  *   1. A *look* lists the first rows of each lane, and the rows of the pause and the rate limit.
  *   2. If more jobs are due than this node has takes in flight, the caller tries to take a job. If these takes are enough
  *      for the due jobs, the search waits for them, and looks again. So one job causes one write on a node.
- *   3. If no job is due, the search sleeps until the first job is due. The news of the queue wake it for an earlier job.
- *      A watch wakes it if the gate changes, and for jobs that are keys.
+ *   3. If no job is due, the search joins the line of its queue (`search-line.ts`). So one job wakes one worker on a node.
+ *   4. The first search of the line sleeps until the first job is due. The news of the queue wake it for an
+ *      earlier job. A watch wakes it if the gate changes, and for jobs that are keys.
  *      If the queue is at its limit of taken jobs, the search sleeps until a lease ends, or until a job moves.
  *
  * A due schedule counts as a due job, because the taker adds its occurrence (`schedules.ts`).
@@ -36,14 +37,26 @@ import { fullUntilMs } from "./job-concurrency.ts";
 import { QueueBell } from "./queue-bell.ts";
 import { gateIn, lanesOf, local } from "./queue-lanes.ts";
 import { noteQueue } from "./queue-names.ts";
+import { LinePlace } from "./search-line.ts";
 
 export interface Waiting extends Pick<Taking, "waitMs" | "gone"> {
   /** Is called whenever the queue has no job to take. */
   readonly onNone?: () => void;
+  /** The search is for a held claim. These have a line of their own, because they get a job sooner than a worker that must be told. */
+  readonly isHeld?: boolean;
+}
+
+/** What a search holds from its first look until its end. */
+interface SearchState {
+  readonly bell: QueueBell;
+  /** Null until the search has to wait. */
+  place: LinePlace | null;
 }
 
 /** A look lists this number of rows more than its takers need, so that it sees all rows of a short queue. */
-const spareRows = 64;
+const spareRows = 8;
+/** If the spare rows are due too, further jobs may be. Then this many searches wake for each listed job, and share the next look. */
+const burstFactor = 4;
 /** If a due job cannot be taken yet, the next look is at most this much later. */
 const againMs = 1_000;
 /** A search that waits for a wall time looks again after this time, because a clock may be corrected. */
@@ -69,7 +82,8 @@ export function dueMsOf(queue: string, key: string, clocks: JobClocks): number {
 
 interface SharedLook {
   readonly look: Promise<Look>;
-  searches: number;
+  /** The number of due jobs that its searches can use, or must pass over. */
+  jobs: number;
 }
 
 export class JobSearch {
@@ -104,26 +118,28 @@ export class JobSearch {
     use: () => Promise<Result<T> | null>,
   ): Promise<Result<T> | null> {
     noteQueue(this.#node.replica, queue);
-    const bell = new QueueBell();
+    const state: SearchState = { bell: new QueueBell(), place: null };
     try {
-      return await this.#run(queue, { ...waiting, bell }, use);
+      return await this.#run(queue, { ...waiting, state }, use);
     } finally {
-      bell.close();
+      state.bell.close();
+      state.place?.leave();
     }
   }
 
   async #run<T>(
     queue: string,
-    { waitMs, gone, onNone, bell }: Waiting & { readonly bell: QueueBell },
+    { waitMs, gone, onNone, isHeld = false, state }: Waiting & { readonly state: SearchState },
     use: () => Promise<Result<T> | null>,
   ): Promise<Result<T> | null> {
+    const { bell } = state;
     let endMs: number | null = null;
     let hasYielded = false;
     /** The first due job of the look before the last call of `use`. */
     let firstKey: string | undefined;
     for (;;) {
       bell.reset(this.#node.replica, queue);
-      const look = await this.#look(queue);
+      const look = await this.#look(queue, state.place?.reservedCount ?? 0);
       if (!look.ok) return notApplied(look);
       const clocks = await recentClocks(this.#store, this.#node);
       if ("ok" in clocks) return clocks;
@@ -133,8 +149,17 @@ export class JobSearch {
       const { fullMs = 0 } = look;
       const openMs = Math.max(look.gate.openMs, fullMs);
       const takenMsOf = (key: string): number => Math.max(openMs, dueMsOf(queue, key, clocks));
-      const allDue = look.rows.filter(({ key }) => takenMsOf(key) <= nowMs);
-      const first = allDue[0]?.key;
+      const allDue = look.rows.map(({ key }) => key).filter((key) => takenMsOf(key) <= nowMs);
+      // The last look of a wait reports every job.
+      const place = nowMs < endMs ? state.place : null;
+      place?.keepReservations(allDue);
+      const allowed = allDue.slice(
+        0,
+        Math.min(look.gate.room || 1, look.gate.concurrency ?? Infinity),
+      );
+      const reservedMsOf = (key: string): number => place?.reservedUntilMs(key) ?? 0;
+      const free = allowed.filter((key) => reservedMsOf(key) <= nowMs);
+      const [first] = free;
       // A step moves a job if the first one is due. If it has not, the time of this node is ahead of the log.
       const isEarly = first === firstKey;
       firstKey = undefined;
@@ -147,40 +172,53 @@ export class JobSearch {
           continue;
         }
         firstKey = first;
+        place?.reserve(first, nowMs);
+        place?.wakeOthers(free.length > spareRows ? burstFactor * free.length : free.length - 1);
         const answer = await use();
         if (answer !== null || gone.aborted) return answer;
         continue;
       }
       onNone?.();
       if (nowMs >= endMs) return null;
+      state.place ??= new LinePlace(this.#node.replica, isHeld ? `${queue}\0held` : queue);
+      if (!state.place.isFirst) {
+        bell.close();
+        const failure = await this.#park(queue, state.place, {
+          since: look.revision,
+          forMs: endMs - nowMs,
+          gone,
+        });
+        if (failure !== null) return notApplied(failure);
+        continue;
+      }
       const isOnWall = ({ key }: Row): boolean => isWallLane(jobOfKey(key)?.lane ?? "");
       const latestMs = Math.min(endMs, look.rows.some(isOnWall) ? nowMs + wallCheckMs : Infinity);
       const untilMs = look.rows
-        .map(({ key }) => takenMsOf(key))
+        .map(({ key }) => Math.max(takenMsOf(key), reservedMsOf(key)))
         .reduce((least, ms) => Math.min(least, ms <= nowMs ? nowMs + againMs : ms), latestMs);
-      const isFull = fullMs > nowMs;
+      const awaitsMove = fullMs > nowMs || free.length < allowed.length;
       const rungMs = (): number =>
-        isFull && bell.hasMoved ? 0 : Math.max(openMs, bell.dueMs(clocks));
+        awaitsMove && bell.hasMoved ? 0 : Math.max(openMs, bell.dueMs(clocks));
       const failure = await this.#sleep(
         queue,
         { since: look.revision, untilMs },
-        { takenMsOf, isFull, gone, bell, rungMs },
+        { takenMsOf, awaitsMove, gone, bell, rungMs },
       );
       if (failure !== null) return notApplied(failure);
     }
   }
 
-  /** Takers that ask at the same time share one look. */
-  #look(queue: string): Promise<Look> {
-    const shared = this.#looks.get(queue) ?? { look: this.#lookSoon(queue), searches: 0 };
+  /** Takers that ask at the same time share one look. It also lists `reserved` further jobs. */
+  #look(queue: string, reserved: number): Promise<Look> {
+    const shared = this.#looks.get(queue) ?? { look: this.#lookSoon(queue), jobs: reserved };
     this.#looks.set(queue, shared);
-    shared.searches++;
+    shared.jobs++;
     return shared.look;
   }
 
   async #lookSoon(queue: string): Promise<Look> {
     for (let microtask = 0; microtask < sharedMicrotasks; microtask++) await Promise.resolve();
-    const takers = (this.#looks.get(queue)?.searches ?? 1) + (this.#takes.get(queue)?.size ?? 0);
+    const takers = (this.#looks.get(queue)?.jobs ?? 1) + (this.#takes.get(queue)?.size ?? 0);
     this.#looks.delete(queue);
     const wanted = Math.min(takers, defaultLimits.listRowsMax - spareRows);
     const listed = await this.#store.list({ prefix: duePrefix(queue), limit: wanted + spareRows });
@@ -196,7 +234,7 @@ export class JobSearch {
     const others = await this.#firstRows(
       queue,
       found.hasSchedules ? [scheduleLane, ...found.lanes] : found.lanes,
-      wanted,
+      wanted + spareRows,
     );
     if ("ok" in others) return others;
     const fullMs = await fullUntilMs(this.#node.replica, queue, found.gate.concurrency);
@@ -224,6 +262,33 @@ export class JobSearch {
       if (dueCount >= limit) break;
     }
     return rows;
+  }
+
+  /** Returns null when it is time to look again. The watch has no events, but it ends with the access of the caller and with the node. */
+  async #park(
+    queue: string,
+    place: LinePlace,
+    {
+      gone,
+      ...asked
+    }: { readonly since: number; readonly forMs: number; readonly gone: AbortSignal },
+  ): Promise<Failure | null> {
+    const woken = new Interruption(gone);
+    place.onWake = () => woken.interrupt();
+    try {
+      const watch = await this.#store.watch({
+        ...asked,
+        key: duePrefix(queue),
+        signal: woken.signal,
+      });
+      if (!watch.ok) return watch.code === "compacted" ? null : watch;
+      for await (const batch of watch.batches)
+        for (const event of batch) if (event.type === "over") return event.failure;
+      return null;
+    } finally {
+      place.onWake = null;
+      woken.close();
+    }
   }
 
   /** Returns null when it is time to look again. */
@@ -264,8 +329,8 @@ interface Ringing {
 interface Waking {
   /** The log time from which the job with a key may be taken. */
   readonly takenMsOf: (key: string) => number;
-  /** The queue is at its limit of taken jobs, so a deleted key may free a place. */
-  readonly isFull: boolean;
+  /** The queue is at its limit of taken jobs, or has a reserved job. So a job that moves may let another job be taken. */
+  readonly awaitsMove: boolean;
 }
 
 interface Sleep {
@@ -278,13 +343,13 @@ interface Sleep {
 async function earlierIn(
   batches: WatchBatches,
   untilMs: number,
-  { takenMsOf, isFull }: Waking,
+  { takenMsOf, awaitsMove }: Waking,
 ): Promise<Sleep | Failure | null> {
   for await (const batch of batches) {
     for (const event of batch) {
       if (event.type === "over") return event.failure;
       if ("key" in event && isGateKey(event.key)) return null;
-      if (isFull && "key" in event && event.type !== "put") return null;
+      if (awaitsMove && "key" in event && event.type !== "put") return null;
       if (event.type !== "put" || takenMsOf(event.key) >= untilMs) continue;
       // Other jobs may have the same revision, so the next watch begins before it.
       return { untilMs: takenMsOf(event.key), since: event.revision - 1 };

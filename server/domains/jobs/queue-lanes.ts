@@ -5,6 +5,7 @@ import {
   jobGroupLanes,
   isWallLane,
   jobToken,
+  leaseLane,
   partsOfToken,
   priorityOf,
   scheduleLane,
@@ -12,7 +13,9 @@ import {
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
 import { JobGate } from "../../state/jobs/job-gate.ts";
-import type { Result } from "../../store/failure.ts";
+import { migrationKey } from "../../state/jobs/job-migration.ts";
+import type { Failure, Result } from "../../store/failure.ts";
+import type { JobReplica } from "../../store/job-surroundings.ts";
 import type { ReadOptions } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";
 
@@ -64,4 +67,11 @@ export async function lanesOf(
     hasSchedules: found.includes(scheduleLane),
     gate: gateIn(queue, listed.rows, logMs),
   };
+}
+
+/** The text before a lane that selects only its taken jobs. It is empty while jobs may be keys: then only their states tell. */
+export async function takenLanePrefix(replica: JobReplica): Promise<string | Failure> {
+  const migration = await replica.get(migrationKey, local);
+  if (!migration.ok) return migration;
+  return migration.row?.value.length === 0 ? leaseLane : "";
 }

@@ -9,7 +9,6 @@ import {
   jobGroupLanes,
   isInJobGroupLane,
   isWallLane,
-  leaseLane,
   partsOfToken,
   rangesOfLane,
   scheduleLane,
@@ -21,7 +20,6 @@ import { prefixRange, type KeyRange } from "../../state/commands/key-range.ts";
 import { valueBytesMax } from "../../state/commands/row.ts";
 import type { RateLimit } from "../../state/jobs/job-gate.ts";
 import { jobGroupIn, jobGroupKeyOf, laneOfJobGroup } from "../../state/jobs/job-groups.ts";
-import { migrationKey } from "../../state/jobs/job-migration.ts";
 import { jobStateIn } from "../../state/jobs/job-state.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import { clocksOf, type JobSurroundings } from "../../store/job-surroundings.ts";
@@ -30,7 +28,14 @@ import type { ReadOptions } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";
 import { infoOf, stateInQueue, type JobInfo, type ListedState } from "./job-info.ts";
 import type { QueueAccess } from "./queue-access.ts";
-import { compareLanes, inLoop, lanesOf, local, type QueueLanes } from "./queue-lanes.ts";
+import {
+  compareLanes,
+  inLoop,
+  lanesOf,
+  local,
+  takenLanePrefix,
+  type QueueLanes,
+} from "./queue-lanes.ts";
 
 export interface QueueStatus extends Readonly<Record<ListedState, number>> {
   /** The time for which the oldest due job or schedule has been due. */
@@ -125,12 +130,12 @@ export async function statusOf(
 /** No wall lane has a taken job. */
 async function countTaken(access: CountAccess, survey: Survey): Promise<number | Failure> {
   const { store, node, queue } = access;
-  const migration = await node.replica.get(migrationKey, local);
-  if (!migration.ok) return migration;
-  if (migration.row?.value.length !== 0) return countTakenKeys(access, survey);
+  const prefix = await takenLanePrefix(node.replica);
+  if (typeof prefix !== "string") return prefix;
+  if (prefix === "") return countTakenKeys(access, survey);
   let count = 0;
   for (const lane of survey.lanes.filter((each) => !isWallLane(each))) {
-    const { later } = rangesOfLane(queue, leaseLane + lane, survey.clocks);
+    const { later } = rangesOfLane(queue, prefix + lane, survey.clocks);
     const counted = await store.count({ prefix: duePrefix(queue), ...later, ...local });
     if (!counted.ok) return counted;
     count += counted.count;
@@ -184,12 +189,13 @@ interface ListedJobs {
 
 /** A page looks at this number of rows of a lane. Delayed and taken jobs lie among each other. */
 const pageRowsMax = 1_000;
+const spareRows = 16;
 
 /** The ranges that a page may list. The jobs that wait in groups come last. */
 function rangesToList(
   queue: string,
   { lanes, hasJobGroups, clocks }: Survey,
-  { state, after }: ListedJobs,
+  { state, after, lanePrefix }: ListedJobs & { readonly lanePrefix: string },
 ): (KeyRange & { readonly after: string | null })[] {
   const from = partsOfToken(after ?? "")?.lane;
   const hasDue = state === "due" || state === "failed";
@@ -197,8 +203,9 @@ function rangesToList(
     .filter(
       (lane) => from === undefined || (!isInJobGroupLane(from) && compareLanes(lane, from) >= 0),
     )
+    .filter((lane) => lanePrefix === "" || !isWallLane(lane))
     .map((lane) => {
-      const { due, later } = rangesOfLane(queue, lane, clocks);
+      const { due, later } = rangesOfLane(queue, lanePrefix + lane, clocks);
       return {
         lane,
         start: hasDue ? due.start : later.start,
@@ -210,7 +217,7 @@ function rangesToList(
   const own = from !== undefined && isInJobGroupLane(from) ? jobGroupLanes : from;
   return ranges.map(({ lane, ...range }) => ({
     ...range,
-    after: after !== undefined && lane === own ? dueKey(queue, after) : null,
+    after: after !== undefined && lane === own ? dueKey(queue, lanePrefix + after) : null,
   }));
 }
 
@@ -255,12 +262,17 @@ async function pageOf(access: QueueAccess, asked: ListedJobs): Promise<JobPage> 
   const { clocks } = survey;
   const jobs: JobInfo[] = [];
   let bytes = 0;
-  for (const range of rangesToList(queue, survey, asked)) {
-    const listed = await store.list({ ...range, limit: pageRowsMax, ...local });
+  const lanePrefix = state === "taken" ? await takenLanePrefix(access.node.replica) : "";
+  if (typeof lanePrefix !== "string") return lanePrefix;
+  const isMixed = state === "delayed" || (state === "taken" && lanePrefix === "");
+  // A program may have put other keys among the jobs.
+  const rowsMax = isMixed ? pageRowsMax : Math.min(pageRowsMax, limit + spareRows);
+  for (const range of rangesToList(queue, survey, { ...asked, lanePrefix })) {
+    const listed = await store.list({ ...range, limit: rowsMax, ...local });
     if (!listed.ok) return listed;
     let next: string | null = null;
     for (const row of listed.rows) {
-      const token = tokenOfDueKey(queue, row.key);
+      const token = tokenOfDueKey(queue, row.key).slice(lanePrefix.length);
       const parts = partsOfToken(token);
       if (parts === null) continue;
       next = token;

@@ -4,6 +4,7 @@
  *
  * Only a read of one such key, and a range within `QUEUE/due/`, show jobs. A wider list shows none, because no watch would
  * report their changes. An export asks for them (`job-listing.ts`).
+ * A range that begins in `leaseLane` shows the states of the taken jobs.
  */
 
 import {
@@ -31,8 +32,9 @@ import { StoredJobs } from "./stored-jobs.ts";
 
 export const queueOfPrefix = (prefix: string): string => prefix.slice(0, -"/due/".length);
 
-/** The part of a range that is within the queue with this `duePrefix`. */
-export function tokensIn(prefix: string, { start, end }: KeyRange, last = leaseLane): TokenRange {
+/** The part of a range that is within the queue with this `duePrefix`. Only a range that begins in `leaseLane` has that lane. */
+export function tokensIn(prefix: string, { start, end }: KeyRange): TokenRange {
+  const last = start.startsWith(prefix + leaseLane) ? `${leaseLane}~` : leaseLane;
   const endToken = end.startsWith(prefix) ? end.slice(prefix.length) : last;
   return {
     start: start.startsWith(prefix) ? start.slice(prefix.length) : "",
@@ -129,11 +131,12 @@ export class JobView extends RowsLayer {
   countJobs(range: KeyRange): number {
     const prefix = duePrefixOf(range);
     if (prefix === null) return 0;
-    const isOfLeases = compareKeys(range.start, prefix + leaseLane) >= 0;
-    const tokens = tokensIn(prefix, range, isOfLeases ? `${leaseLane}~` : leaseLane);
-    return this.stored.orderOf(queueOfPrefix(prefix)).count(tokens);
+    return this.stored.orderOf(queueOfPrefix(prefix)).count(tokensIn(prefix, range));
   }
 }
+
+export const withoutLeaseLane = (token: string): string =>
+  token.startsWith(leaseLane) ? token.slice(leaseLane.length) : token;
 
 const keyAlone = (key: string): Row =>
   ({ key, value: noBytes, contentType: null, revision: 0, createRevision: 0 }) as Row;
@@ -148,7 +151,7 @@ export function* statesIn(
   const queue = queueOfPrefix(prefix);
   for (const token of tokensOf(stored.orderOf(queue), tokensIn(prefix, range), reverse)) {
     const key = prefix + token;
-    const job = indexOnly === true ? null : stored.withToken(queue, token);
+    const job = indexOnly === true ? null : stored.withToken(queue, withoutLeaseLane(token));
     const row = job === null ? keyAlone(key) : stateRowOf(key, job);
     yield [key, keysOnly ? { ...row, value: noBytes } : row];
   }

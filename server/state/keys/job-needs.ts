@@ -72,6 +72,7 @@ import {
   prefixesIn,
   queueOfPrefix,
   tokensIn,
+  withoutLeaseLane,
 } from "../jobs/job-view.ts";
 import { rangesOfStem } from "../jobs/reused-ids.ts";
 import { pageKey, pagesMax, rangeOfPages } from "../jobs/step-pages.ts";
@@ -373,7 +374,7 @@ class JobStages {
       for (const prefix of prefixesIn(this.#rows, range)) if (prefixes.push(prefix) > limit) break;
     for (const prefix of prefixes) {
       const queue = queueOfPrefix(prefix);
-      const { start, end } = tokensIn(prefix, range, use === "count" ? `${leaseLane}~` : leaseLane);
+      const { start, end } = tokensIn(prefix, range);
       if (use === "count" || reverse === true)
         return yield* together([start, end].map((token) => this.#path(queue, token, "read")));
       // A scan reads a page of tokens, and two jobs, beyond its last row.
@@ -382,7 +383,7 @@ class JobStages {
       yield* this.#each(tokens, (token) =>
         use === "delete"
           ? this.#end(jobWith(queue, token))
-          : this.#find(jobWith(queue, token), "keys"),
+          : this.#find(jobWith(queue, withoutLeaseLane(token)), "keys"),
       );
       if ((limit -= tokens.length) <= 0) return;
     }
