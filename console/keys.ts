@@ -202,9 +202,9 @@ function deleteButton(view: OpenView, folder: string): HTMLElement {
   const remove = async (): Promise<string | null> => {
     const result = await deleteFolder(folder, view.signal);
     if (result === null) return null;
-    const done = `Deleted ${amountText(result.deleted, "key")} from ${keyText(folder)}.`;
-    if (result.left > 0)
-      return `${done} It still has ${amountText(result.left, "key")}, because keys were added meanwhile.`;
+    const done = `Deleted ${result.deleted} from ${keyText(folder)}.`;
+    if (result.left !== null)
+      return `${done} It still has ${result.left}, because keys were added meanwhile.`;
     tellInNextView(note("good", done));
     go("keys", { prefix: folderOf(folder.slice(0, -1)) });
     return null;

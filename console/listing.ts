@@ -86,9 +86,9 @@ export const entryFrom = async (key: string, signal: AbortSignal): Promise<JsonE
   (await entriesFrom(onlyKey(key), signal)).rows[0];
 
 /** The answer has `revisions`, one for each shard, if the keys can be on several shards. */
-export const countAnswer = (prefix: string, signal: AbortSignal) =>
+export const countAnswer = (prefix: string, signal: AbortSignal, more: QueryParameters = {}) =>
   askNode<{ count: number; revisions?: number[] }>(
-    withQuery(dataPath("/v1/kv"), { prefix, count: "true" }),
+    withQuery(dataPath("/v1/kv"), { prefix, count: "true", ...more }),
     { signal, isScan: true },
   );
 

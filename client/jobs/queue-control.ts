@@ -87,3 +87,15 @@ export function retryFailedJobs(requests: QueueRequests<RetryFailedOptions>): Pr
     }
   });
 }
+
+export const deleteQueue = (requests: QueueRequests): Promise<{ readonly revision: number }> =>
+  asOneWrite(async (effect) => {
+    for (let after: unknown; ;) {
+      const part = await requests.send({ method: "POST", action: "delete", body: { after } });
+      const { revision } = part;
+      if (typeof revision !== "number") throw notOfNode("unknown");
+      if (part["more"] !== true) return { revision };
+      effect.mark();
+      after = part["after"];
+    }
+  });

@@ -150,6 +150,7 @@ export const checkedMethods = {
   "jobs.take": writes(waiting),
   "jobs.cancel": writes([...call, "running", "finished"]),
   "jobs.retryFailed": guarded(writes([...call, "id"]), { id: [] }),
+  "jobs.delete": writes(call),
   "jobs.pause": writes(call),
   "jobs.resume": writes(call),
   "jobs.limit": writes(call),

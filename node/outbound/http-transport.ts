@@ -39,6 +39,8 @@ export class HttpTransport {
         // The URL parser would remove dot segments. Its `origin` may differ from the text, as with a default port.
         path: url.replace(/^https?:\/\/[^/]*/, ""),
         headers: {
+          // Without it, a node takes a list for a page of an export (`earlier-command.ts`).
+          "User-Agent": "kv",
           ...(hasLength ? { "Content-Length": lengthOf(body) } : {}),
           ...(headers as Record<string, string>),
         },

@@ -40,7 +40,8 @@ export function answerQuery(
   revision: Index,
   timer?: ReadTimer,
 ): QueryResult {
-  const hasView = readsJobs(query) && query.type !== "count" && !listsJobs(query);
+  const hasView =
+    query.type === "count" ? query.withJobs === true : readsJobs(query) && !listsJobs(query);
   const jobs = hasView ? new JobView(stored) : stored;
   const state = readsIndex(query) ? new IndexView(stored) : jobs;
   const shown = rowsShownBy(query, listsJobs(query) ? new JobListing(stored) : state);
@@ -53,7 +54,7 @@ export function answerQuery(
     case "list":
       return list(rows, query);
     case "count":
-      return withJobs(count(rows, query), stored, query.range);
+      return hasView ? count(rows, query) : withJobs(count(rows, query), stored, query.range);
     case "series":
       return lookUpSeries(rows, query);
     case "series-names":

@@ -106,6 +106,8 @@ export interface ListRowsOptions extends ReadOptions, RowSelection {
 export interface CountOptions extends ReadOptions, RowSelection {
   /** The count may end after a bounded amount of work. Its answer then has `next`. */
   readonly isPartial?: boolean;
+  /** Also counts each job, as a deletion does. Only without `revision`. */
+  readonly withJobs?: boolean;
   /** `next` of the part before. */
   readonly from?: string;
 }

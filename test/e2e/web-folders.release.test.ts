@@ -55,6 +55,24 @@ function scenarios(path: string): void {
     );
   });
 
+  scenario("the question names the jobs in a folder, and they are deleted", async (scope) => {
+    const { kv } = scene();
+    await kv.put("work/z", "1");
+    for (const value of "ab") await kv.jobs("work/mail").add(value);
+    const page = await opened(scope, "#keys?prefix=work/");
+    await pressDeleteFolder(page);
+    assert.match(
+      await page.getByRole("dialog").innerText(),
+      "the jobs and schedules of the queues",
+    );
+    await confirmFolder(page, "work/", "Delete 3 keys and jobs");
+    await page.getByText("Deleted 3 keys and jobs from work/.").waitFor();
+    assert.equal(
+      [(await kv.jobs("work/mail").count()).due, await kv.get("work/z")],
+      [0, undefined],
+    );
+  });
+
   scenario("if keys are added during the question, the page asks again", async (scope) => {
     const { kv } = scene();
     await kv.put("grown/0", "1");

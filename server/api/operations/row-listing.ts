@@ -180,12 +180,20 @@ async function countAnswer(
 ): Promise<HttpAnswer | Failure> {
   const { partial: isPartial = false, cursor: from } = values;
   const given: Record<string, unknown> = { ...values, cursor: isPartial ? undefined : from };
-  const odd = [...Object.keys(listingFields), "delimiter", "jobs"].find(
+  const odd = [...Object.keys(listingFields), "delimiter"].find(
     (name) => given[name] !== undefined,
   );
   if (odd !== undefined)
     return badRequest(`\`${odd}\` has no effect with \`count\`; remove it`, odd);
-  const answer = await store.count({ ...options, isPartial, ...(from !== undefined && { from }) });
+  const withJobs = values.jobs === true;
+  if (withJobs && options.revision !== undefined)
+    return badRequest("jobs cannot be counted at a `revision`; remove `jobs`", "jobs");
+  const answer = await store.count({
+    ...options,
+    isPartial,
+    withJobs,
+    ...(from !== undefined && { from }),
+  });
   if (!answer.ok) return answer;
   const { next = null, revision, revisions } = answer;
   const body = JSON.stringify({ count: answer.count, ...cursorIf(next), revision, revisions });

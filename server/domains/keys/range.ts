@@ -16,6 +16,8 @@ import { shardOfRevision } from "../../../client/wire/shard-key.ts";
 import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import { booleanField, lengthField } from "../../api/operations/common-fields.ts";
+import { isOfEarlierCommand } from "../../api/operations/earlier-command.ts";
+import { pageBytesIn } from "../../api/operations/listing-fields.ts";
 import type { Arrived } from "../../api/operations/operation.ts";
 import { allField, unclearDeletion } from "../../api/operations/whole-deletion.ts";
 import { defaultLimits } from "../../limits.ts";
@@ -82,7 +84,7 @@ const listQuery = {
   delimiter: v.optional(delimiterField),
   jobs: optionalField(
     booleanField,
-    "Also lists each job and schedule as the two keys that an export has. At a `revision`, a queue that has changed since needs `POST /v1/job-history` before.",
+    "Also lists each job and schedule as the two keys that an export has. `count` counts each once. At a `revision`, a queue that has changed since needs `POST /v1/job-history` before.",
   ),
   ...countingFields,
 };
@@ -103,11 +105,22 @@ export const listRange = operation({
   mayStream: true,
   shardBy: bySelection,
   run: async ({ store }, values, call) =>
-    values.revisions === undefined ? selectedRows(store, values, call) : revisionsOfOneShard,
+    values.revisions === undefined
+      ? selectedRows(store, withJobsIfExport(values, call), call)
+      : revisionsOfOneShard,
   overShards: async (shards, values, call) =>
     unfitRevisions(values, shards.layout.shards) ??
     selectedRows(mergedRows(shards, call, values.revisions), values, call),
 });
+
+/** A page of `kv export` of 1.4.0 has the jobs, or fails. A plain `kv list` of that version sends the same request. */
+function withJobsIfExport(values: ValuesOf<typeof listQuery>, { head }: Arrived): typeof values {
+  const { limit, start, end, keys, reverse, delimiter, jobs } = values;
+  const isPlain =
+    limit === 1_000 && (start ?? end ?? keys ?? reverse ?? delimiter ?? jobs) === undefined;
+  const isExport = isPlain && isOfEarlierCommand(head.headers) && pageBytesIn(head) === undefined;
+  return isExport ? { ...values, jobs: true } : values;
+}
 
 const revisionsOfOneShard = badRequest(
   "`revisions` is for a list that spans shards; use `revision`",

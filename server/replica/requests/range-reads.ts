@@ -305,7 +305,7 @@ export class RangeReads {
     for (let slices = 1; range !== null; slices++) {
       const level: ReadOptions = first === null ? local : sliceOptionsOf(options);
       const answer = await this.#runSlice(
-        { type: "count", range, limit, goneMax, ...hiding },
+        { type: "count", range, limit, goneMax, withJobs: options.withJobs === true, ...hiding },
         level,
       );
       if (!answer.ok) return answer;

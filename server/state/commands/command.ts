@@ -209,6 +209,8 @@ export interface ListQuery {
 export interface CountQuery {
   readonly type: "count";
   readonly range: KeyRange;
+  /** Also count the jobs that a deletion of the range would delete. */
+  readonly withJobs?: boolean;
   /** Stop after counting this many rows. */
   readonly limit: number;
   /** Hide the rows whose date is before this time of day. Default: hide none. */

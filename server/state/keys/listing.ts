@@ -117,10 +117,10 @@ class ListMaker {
 }
 
 export function count(reader: RowReader, query: CountQuery): CountResult {
-  const { range, limit } = query;
+  const { range, limit, withJobs = false } = query;
   const effort = effortOf(query);
   let found = 0;
-  const options = { reverse: false, keysOnly: true, indexOnly: true, effort };
+  const options = { reverse: false, keysOnly: true, indexOnly: true, withJobs, effort };
   for (const { key } of reader.scan(range, options)) {
     if (found === limit) return { type: "count", count: found, rest: { ...range, start: key } };
     found++;

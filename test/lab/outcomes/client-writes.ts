@@ -170,6 +170,7 @@ const jobWrites: WriteCases = {
   "jobs.cancel": onQueue((jobs) => jobs.cancel("a"), addWithId),
   "jobs.signal": onQueue((jobs) => jobs.signal("a", "go"), addWithId),
   "jobs.retryFailed": onQueue((jobs) => jobs.retryFailed(), addFailedJob),
+  "jobs.delete": onQueue((jobs) => jobs.delete(), addFailedJob),
   "jobs.pause": onQueue(pauseQueue),
   "jobs.resume": onQueue((jobs) => jobs.resume(), pauseQueue),
   "jobs.limit": onQueue((jobs) => jobs.limit({ max: 1, per: "1s" })),

@@ -127,6 +127,7 @@ const ofShardOne: Record<string, readonly [request: string, body?: Body]> = {
   queueStatus: [`GET ${queue}/status`],
   cancelJob: [`DELETE ${queue}/job?id=a`],
   retryJobs: [`POST ${queue}/retry`],
+  deleteQueue: [`POST ${queue}/delete`],
   pauseQueue: [`POST ${queue}/pause`],
   resumeQueue: [`POST ${queue}/resume`],
   limitQueue: [`PUT ${queue}/limit`, { max: 1, per: "1s" }],

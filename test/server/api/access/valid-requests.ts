@@ -86,6 +86,7 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   queueStatus: { right: reads },
   cancelJob: { right: writes, query: "?id=a" },
   retryJobs: { right: writes },
+  deleteQueue: { right: writes },
   pauseQueue: { right: writes },
   resumeQueue: { right: writes },
   limitQueue: { right: writes, body: { max: 1, per: "1s" } },
