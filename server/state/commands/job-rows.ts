@@ -90,6 +90,8 @@ export interface JobSuspension {
   /** The names of the waiting steps, and the wall time of the suspension. Both are only shown. */
   readonly waitsFor: readonly string[];
   readonly sinceMs: number;
+  /** The job does not count in its group, and rejoins it. That is stored, because the jobs that 1.4.0 has suspended do count. */
+  readonly isApart?: true | undefined;
 }
 
 export interface JobParent {

@@ -25,7 +25,14 @@ import type { NewRow, Rows } from "../rows/rows.ts";
 import { jobHistoryKey } from "./job-history.ts";
 import { isJobState, jobInKeys } from "./job-migration.ts";
 import { JobObservers } from "./job-observers.ts";
-import { movedJob, recordKeyOf, tokenInRecord, type Job, type QueuedJob } from "./job-record.ts";
+import {
+  movedJob,
+  recordKeyOf,
+  refilledJob,
+  tokenInRecord,
+  type Job,
+  type QueuedJob,
+} from "./job-record.ts";
 import { jobStateIn } from "./job-state.ts";
 import { JobTable } from "./job-table.ts";
 import { JobView, stateRowOf } from "./job-view.ts";
@@ -136,7 +143,7 @@ export class JobKeys extends JobView {
     const job = this.stored.find(queue, id);
     if (job !== null) {
       const before = this.revisions(row.key);
-      this.stored.fill(job, row);
+      this.stored.change(job, refilledJob(job, row, revision));
       return before;
     }
     const before = super.put(row, revision);

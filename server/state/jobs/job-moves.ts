@@ -16,8 +16,8 @@
  * | `postpone` | due, and without the space to fail | due after a pause |
  * | `retry` | failed | the end of its lane or its group, with all its tries |
  *
- * Three moves follow from other changes: the release from a group (`job-groups.ts`), the wake of a suspended job (`step-upkeep.ts`),
- * and the release of a dormant schedule (`dormant-schedules.ts`).
+ * Other moves follow from these: a job leaves or rejoins the lane of its group (`job-groups.ts`), is woken (`step-upkeep.ts`), or waits
+ * for an earlier job of its id (`debounced-jobs.ts`), and a dormant schedule is released (`dormant-schedules.ts`).
  *
  * An id is taken while its job is in the queue or in the queue of failed jobs, and while the job is remembered after its end.
  */
@@ -59,9 +59,10 @@ import {
   type TransactionOperationResult,
 } from "../commands/transaction.ts";
 import type { Rows } from "../rows/rows.ts";
-import { chooseJobs } from "./due-jobs.ts";
-import { laneOfJobGroup, tokenAfterRelease } from "./job-groups.ts";
-import { movedJob, newJob, type Job, type QueuedJob } from "./job-record.ts";
+import { defer } from "./debounced-jobs.ts";
+import { chooseJobs, dueTokensOf } from "./due-jobs.ts";
+import { laneOfJobGroup, rejoin, tokenAfterRelease } from "./job-groups.ts";
+import { jobAt, movedJob, newJob, refilledJob, type Job, type QueuedJob } from "./job-record.ts";
 import {
   isSuspect,
   isUsedUp,
@@ -74,8 +75,8 @@ import {
 } from "./job-state.ts";
 import type { Jobs } from "./job-table.ts";
 import { deferReport } from "./late-ends.ts";
-import { idToAdd } from "./reused-ids.ts";
-import { removePages } from "./step-pages.ts";
+import { idToAdd, isDebounced, isReused, stemOfId } from "./reused-ids.ts";
+import { appendLine, endOfPages, lineOf, removePages, StepPages } from "./step-pages.ts";
 import { endWithResult, reportToParent } from "./step-records.ts";
 import { isLeased, revokeEndedLeases } from "./taken-jobs.ts";
 
@@ -131,9 +132,13 @@ function putJob(
   const { lane } = asked;
   if (placing?.hasNewId !== true) {
     id = idToAdd(rows, jobs, { queue, id, state: stateBytes });
-    if (isIdTaken(rows, queue, id)) return { op, token: tokenOf({ ...asked, id }), isAdded: false };
-    // A job that has ended in this entry may have passed on its id, and still has its pages.
-    removePages(rows, queue, id);
+    if (isIdTaken(rows, queue, id)) {
+      const holder = asked.id.endsWith("t") ? jobs.find(queue, id) : null;
+      if (holder !== null && isDebounced(holder) && isReused(asked.id, stateBytes))
+        jobs.change(holder, refilledJob(holder, operation, revision));
+      return { op, token: tokenOf({ ...asked, id }), isAdded: false };
+    }
+    inheritSignals({ rows, revision }, queue, id);
   }
   if (placing !== undefined) {
     if (!isWallLane(lane)) dueMs = rows.timeMs + placing.delayMs;
@@ -144,6 +149,17 @@ function putJob(
   const job = newJob(place, { token, stateBytes }, operation, { revision });
   jobs.change(jobs.find(queue, id, job.key), job);
   return { op, token, isAdded: true };
+}
+
+/** A job whose predecessor has ended in the same transaction gets its unread signals, and none of its other records. */
+function inheritSignals({ rows, revision }: JobScope, queue: string, id: string): void {
+  const signals = jobsIn(rows)
+    .removed.filter((job) => job.queue === queue && stemOfId(job.id) === stemOfId(id))
+    .flatMap((job) => new StepPages(rows, queue, job.id).unreadSignals);
+  // Another transaction of this entry may have ended a job with the id, which still has its pages.
+  removePages(rows, queue, id);
+  for (const signal of signals)
+    appendLine(rows, endOfPages(rows, queue, id), lineOf(signal), revision);
 }
 
 /** Returns false if no job has the token. A job that no taker has is cancelled, and leaves nothing. */
@@ -189,8 +205,16 @@ function nextJobs(scope: JobScope, operation: NextJobsOperation): NextJobsResult
   const [{ rows, revision }, { queue, finish, leaseMs }] = [scope, operation];
   const jobs = jobsIn(rows);
   const finished = finish.map((token) => finishJob(scope, { queue, token, result: null }));
+  // The other sleepers must not pass their groups.
+  const wallMs =
+    operation.take > 0 && rejoinSleepers(scope, operation) ? -1 : (operation.wallMs ?? -1);
   jobs.releaseJobGroups();
-  const { tokens, count, schedules: usedUp, gate } = chooseJobs(rows, jobs, operation);
+  const {
+    tokens,
+    count,
+    schedules: usedUp,
+    gate,
+  } = chooseJobs(rows, jobs, { ...operation, wallMs });
   const [taken, suspects]: [string[], string[]] = [[], []];
   let valueBytes = 0;
   for (let at = 0; at < count; at++) {
@@ -198,7 +222,8 @@ function nextJobs(scope: JobScope, operation: NextJobsOperation): NextJobsResult
     if (!isBeforeReleased(tokens[at])) tokens.splice(at, 0, ...jobs.releaseJobGroups());
     if (at === tokens.length) break;
     const job = jobs.withToken(queue, tokens[at] as string);
-    if (job === null) continue;
+    if (job === null || rejoin(jobs, job, revision)) continue;
+    if (defer(jobs, job, { wallMs: operation.wallMs ?? 0, revision })) continue;
     if ((valueBytes += job.valueBytes) > valueBytesMax) break;
     if (isUsedUp(job.state)) {
       usedUp.push(job.token);
@@ -218,6 +243,22 @@ function nextJobs(scope: JobScope, operation: NextJobsOperation): NextJobsResult
   }
   const result = { op: "nextJobs", finished, taken, usedUp } as const;
   return suspects.length === 0 ? result : { ...result, suspects };
+}
+
+/** Maximum number of jobs that one take moves from their sleep to their groups. */
+const rejoinedMax = 128;
+
+/** Returns true if further such jobs may be due. It stops at the first other job, because that one may have a long line behind it. */
+function rejoinSleepers(
+  { rows, revision }: JobScope,
+  { queue, wallMs = -1 }: NextJobsOperation,
+): boolean {
+  const [jobs, due] = [jobsIn(rows), dueTokensOf(wallLane(0), { logMs: 0, wallMs })];
+  const tokens = jobs.first(queue, due, rejoinedMax);
+  const haveRejoined = tokens.every((token) =>
+    rejoin(jobs, jobs.withToken(queue, token), revision),
+  );
+  return haveRejoined && tokens.length === rejoinedMax;
 }
 
 const isBeforeReleased = (token: string | undefined): boolean =>
@@ -353,7 +394,11 @@ function moveJob(scope: JobScope, operation: MoveJobOperation): TransactionOpera
   const job = jobs.withToken(isRetry ? failedQueue(queue) : queue, token);
   if (job === null || (isRetry && jobs.has(queue, job.id)))
     return { op, isMoved: false, token: null };
-  const to = destinationOf(job, operation, { logMs: rows.timeMs, wallMs });
+  const to = apartIfSuspended(
+    destinationOf(job, operation, { logMs: rows.timeMs, wallMs }),
+    job,
+    move,
+  );
   const hasFailed = "keys" in to || to.queue !== queue;
   if (hasFailed) rows.jobEnded?.(queue, "failed");
   if ("keys" in to) {
@@ -362,15 +407,21 @@ function moveJob(scope: JobScope, operation: MoveJobOperation): TransactionOpera
   }
   const place = placeOf(rows, job.id, to);
   const stored = { token: tokenOf(place), stateBytes: jobStateBytes(to.state) };
-  if (to.queue === job.queue) {
-    const state = jobStateIn(stored.stateBytes);
-    jobs.change(job, movedJob(job, { ...place, ...stored, state }, revision));
-  } else {
+  if (to.queue === job.queue) jobs.change(job, jobAt(job, { ...place, state: to.state }, revision));
+  else {
     const content = { value: jobs.valueOf(job), contentType: job.contentType };
     jobs.change(job, null);
     jobs.change(jobs.find(to.queue, job.id), newJob(place, stored, content, { revision }));
   }
   return { op, isMoved: true, token: hasFailed ? null : stored.token };
+}
+
+/** Only records can rejoin their groups, so `destinationOf` does not decide this. */
+function apartIfSuspended(to: Destination, { state }: Job, { kind }: JobMove): Destination {
+  const { suspension } = to.state;
+  if (kind !== "suspend" || !suspension || state.group === undefined || state.groupMax === 1)
+    return to;
+  return { ...to, state: { ...to.state, suspension: { ...suspension, isApart: true } } };
 }
 
 function placeOf(rows: Rows, id: string, to: Placing & { readonly queue: string }): QueuedJob {

@@ -3,11 +3,16 @@
 import type { Index } from "../../raft/entry.ts";
 import type { Row } from "../commands/row.ts";
 import type { Rows } from "../rows/rows.ts";
+import { DeferredJobs } from "./debounced-jobs.ts";
+import { rejoin } from "./job-groups.ts";
+import type { Jobs } from "./job-table.ts";
 import { DormantSchedules } from "./dormant-schedules.ts";
 import type { Job } from "./job-record.ts";
 import { LateEnds } from "./late-ends.ts";
 import { StepUpkeep } from "./step-upkeep.ts";
 import { TakenJobs } from "./taken-jobs.ts";
+
+type JobRows = Rows & { readonly jobs: Jobs; stateOf(queue: string, id: string): Row | null };
 
 export class JobObservers {
   readonly #revision: Index;
@@ -15,16 +20,22 @@ export class JobObservers {
   readonly #dormant: DormantSchedules;
   readonly #steps: StepUpkeep;
   readonly #lateEnds: LateEnds;
+  readonly #deferred = new DeferredJobs();
+  readonly #rows: JobRows;
 
-  constructor(rows: Rows & { stateOf(queue: string, id: string): Row | null }, revision: Index) {
+  constructor(rows: JobRows, revision: Index) {
+    this.#rows = rows;
     this.#revision = revision;
     this.#taken = new TakenJobs(rows);
     this.#dormant = new DormantSchedules(rows);
-    this.#steps = new StepUpkeep(rows, true);
+    this.#steps = new StepUpkeep(rows, {
+      rejoin: (queue, id) => rejoin(rows.jobs, rows.jobs.find(queue, id), revision),
+    });
     this.#lateEnds = new LateEnds(rows);
   }
 
   change(before: Job | null, after: Job | null): void {
+    this.#deferred.change(before, after);
     if (before !== null) this.#taken.afterRemoval(before);
     if (after !== null) {
       this.#taken.afterPut(after, after.stateBytes, this.#revision);
@@ -52,5 +63,6 @@ export class JobObservers {
     this.#lateEnds.finish(this.#revision);
     this.#steps.finish(this.#revision);
     this.#dormant.release(this.#revision);
+    this.#deferred.release(this.#rows.jobs, { nowMs: this.#rows.timeMs, revision: this.#revision });
   }
 }

@@ -80,6 +80,10 @@ export class JobOverlay implements Jobs {
     this.changes.push([before, after]);
   }
 
+  get removed(): Job[] {
+    return this.changes.flatMap(([before, after]) => (after === null && before) || []);
+  }
+
   releaseJobGroups(): readonly string[] {
     return [];
   }

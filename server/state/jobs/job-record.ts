@@ -11,7 +11,13 @@
 import { Buffer } from "node:buffer";
 import { must } from "../../base/assert.ts";
 import type { Index } from "../../raft/entry.ts";
-import { partsOfToken, type JobState, type TokenParts } from "../commands/job-rows.ts";
+import {
+  jobStateBytes,
+  partsOfToken,
+  tokenOf,
+  type JobState,
+  type TokenParts,
+} from "../commands/job-rows.ts";
 import type { Row } from "../commands/row.ts";
 import { jobStateIn } from "./job-state.ts";
 
@@ -70,6 +76,20 @@ export const movedJob = (job: Job, to: JobPlace, revision: Index): Job => ({
   createRevision: job.isKeys ? revision : job.createRevision,
   isKeys: false,
 });
+
+/** The job at another place of its queue, with another state. */
+export function jobAt(
+  job: Job,
+  { state: given, ...place }: Omit<JobPlace, "token" | "stateBytes">,
+  revision: Index,
+): Job {
+  const [token, stateBytes] = [tokenOf({ ...place, id: job.id }), jobStateBytes(given)];
+  return movedJob(job, { ...place, token, stateBytes, state: jobStateIn(stateBytes) }, revision);
+}
+
+/** The job with another value. */
+export const refilledJob = (job: Job, { value, contentType }: JobContent, revision: Index): Job =>
+  movedJob({ ...job, value, valueBytes: value.length, contentType }, job, revision);
 
 type JobContent = Pick<Row, "value" | "contentType">;
 

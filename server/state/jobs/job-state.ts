@@ -83,9 +83,19 @@ function parsedState(bytes: Uint8Array): JobState {
 
 const stepFields = ["clearedLeases", "suspension", "parent"] as const;
 
-function suspensionOf({ wakeAt, waitsFor, sinceMs }: JsonFields): JobSuspension | undefined {
+function suspensionOf({
+  wakeAt,
+  waitsFor,
+  sinceMs,
+  isApart,
+}: JsonFields): JobSuspension | undefined {
   if (!isCount(sinceMs)) return undefined;
-  return { wakeAt: countOf(wakeAt), waitsFor: listOf(waitsFor, isKey) ?? [], sinceMs };
+  return {
+    wakeAt: countOf(wakeAt),
+    waitsFor: listOf(waitsFor, isKey) ?? [],
+    sinceMs,
+    ...(isApart === true && { isApart }),
+  };
 }
 
 function parentOf({ queue, id, link, at }: JsonFields): JobParent | undefined {

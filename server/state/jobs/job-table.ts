@@ -48,6 +48,8 @@ export interface Jobs extends JobReader, JobsOfRows {
   change(before: Job | null, after: Job | null): void;
   /** Makes the next jobs of groups due before the end of the entry, and returns their tokens. */
   releaseJobGroups(): readonly string[];
+  /** The jobs that the running transaction has removed. Only one with several operations knows them. */
+  readonly removed: readonly Job[];
   /** Executes a slice of the migration. */
   migrate(): void;
 }
@@ -76,6 +78,7 @@ interface ChangedQueue extends QueueNews {
 
 /** The jobs during one entry. Call `finish` after the last change. */
 export class JobTable extends StoredJobs implements Jobs {
+  readonly removed: readonly Job[] = [];
   readonly #options: JobTableOptions;
   readonly #jobGroups: JobGroups;
   readonly #queues = new Map<string, ChangedQueue>();
@@ -87,16 +90,13 @@ export class JobTable extends StoredJobs implements Jobs {
   }
 
   change(before: Job | null, after: Job | null): void {
+    // A new value is no move, so no observer learns of it.
+    const isRefill = before?.token === after?.token && before?.stateBytes === after?.stateBytes;
+    if (isRefill) return this.#store(before, after);
     this.#options.observer.change(before, after);
     if (before !== null) this.#jobGroups.afterRemoval(before);
     if (after !== null) this.#jobGroups.afterPut(after);
     this.#store(before, after);
-  }
-
-  /** A new value is no move, so no observer learns of it. */
-  fill(job: Job, { value, contentType }: Pick<Row, "value" | "contentType">): void {
-    const filled = { ...job, value, valueBytes: value.length, contentType };
-    this.#store(job, movedJob(filled, job, this.#options.revision));
   }
 
   #store(before: Job | null, after: Job | null): void {

@@ -12,6 +12,7 @@
 
 import { failedQueue, jobValueKey } from "../commands/job-rows.ts";
 import { prefixRange, type KeyRange } from "../commands/key-range.ts";
+import type { Job } from "./job-record.ts";
 import { hasBegun, jobStateIn } from "./job-state.ts";
 import type { JobReader } from "./stored-jobs.ts";
 import { ScanEffort, type RowReader } from "../rows/rows.ts";
@@ -56,6 +57,12 @@ export function heldIdOf(queue: string, id: string, state: Uint8Array): string {
 /** A program may choose a plain id of this form. The state of that job has no `id`. */
 export const isReused = (id: string, state: Uint8Array): boolean =>
   idForm.test(id) && jobStateIn(state).id !== undefined;
+
+export const isDebounced = ({ id, state }: Pick<Job, "id" | "state">): boolean =>
+  id.endsWith("t") && state.id !== undefined && idForm.test(id);
+
+/** The start that all jobs of the program's id share. It is `id` itself unless that has the form above. */
+export const stemOfId = (id: string): string => (idForm.test(id) ? id.slice(0, stemLength) : id);
 
 /** `id` with the number that makes it newer than `newest`. */
 export function idAfter(newest: string, id: string): string {

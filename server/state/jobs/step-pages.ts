@@ -94,6 +94,20 @@ export class StepPages {
     return count;
   }
 
+  /** The signals that no wait has ended with. A wait of 1.4.0 has no record of its end. */
+  get unreadSignals(): StepRecord[] {
+    const records = this.#pages.flatMap((page) =>
+      [...linesIn(page)].flatMap((line) => recordIn(line) ?? []),
+    );
+    const ends = records.filter(
+      ({ kind, holdMs }) => kind === "end" || (kind === "wait" && holdMs === undefined),
+    );
+    const read = new Set(ends.map(({ name }) => name));
+    return records.filter(
+      ({ kind, name, problem }) => kind === "signal" && problem === undefined && !read.has(name),
+    );
+  }
+
   /** The record with the same place as this line. */
   inPlaceOf(line: Uint8Array): StepRecord | null {
     const bytes = bufferOf(line);

@@ -48,7 +48,7 @@ const scannedRowsMax = 1_000;
 export class StoredJobs implements JobReader {
   readonly #rows: RowReader;
   readonly #orders = new Map<string, JobOrder>();
-  /** By lane: the jobs that have got an ordinal. Those of an overlay are not in the order yet. */
+  /** By lane: the jobs that have got an ordinal. The jobs of an overlay are not in the order yet. */
   readonly #placed = new Map<string, QueuedJob[]>();
   #isMigrating: boolean | null = null;
 

@@ -205,10 +205,11 @@ class Trial {
   #writeKeysOfJobs(): void {
     const [overlay, revision] = [this.#overlay, this.#revision as Index];
     for (const [before, after] of (overlay.jobs as JobOverlay | undefined)?.changes ?? []) {
-      if (before) overlay.remove(dueKey(before.queue, before.token));
+      const isRefilled = before !== null && after !== null && after.value !== before.value;
+      if (before && !isRefilled) overlay.remove(dueKey(before.queue, before.token));
       if (after) overlay.put(stateRowOf(dueKey(after.queue, after.token), after), revision);
       const job = after ?? before;
-      if (job === null || (before && after)) continue;
+      if (job === null || (before && after && !isRefilled)) continue;
       const key = jobValueKey(job.queue, job.id);
       if (after?.value)
         overlay.put({ key, value: after.value, contentType: after.contentType }, revision);

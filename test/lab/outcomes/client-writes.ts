@@ -299,7 +299,8 @@ const amongOthers =
   (call: (kv: Client, key: string) => Promise<unknown>): WriteCase =>
   ({ kv, lab, name }) => ({
     call: () => afterAll([call(kv, `a-${name}`), call(kv, `b-${name}`)], call(kv, name)),
-    state: () => lab.kv.count({ prefix: name }),
+    state: () =>
+      Promise.all([lab.kv.count({ prefix: name }), lab.kv.count({ prefix: `${name}/due/` })]),
   });
 
 /** For a client whose calls share requests. */

@@ -42,7 +42,7 @@ testOutcomes("on several shards", shardedWrites, { keyspace: "test" });
 /** The functions that read, send nothing, or leave the sending to a function that has a case. */
 const withoutWrites = {
   exports:
-    "connect json Client Entry KvError Refusal TypedStore keyvStore KeyvStore openKv secondaryStorage sessionStore rateLimiter",
+    "connect json Client Entry KvError Refusal StepFailed TypedStore keyvStore KeyvStore openKv secondaryStorage sessionStore rateLimiter",
   client:
     "get getMany list keys count history watch mirror leader status shards open follow keyspace shardOf txn typed jobs objects close",
   index: "status list keys first count",
@@ -53,7 +53,7 @@ const withoutWrites = {
   series: "count add get list levels",
   jobs: "adding count status get list result schedules",
   addedJob: "result",
-  job: "text json step sleep waitFor children",
+  job: "text json step sleep waitFor children defer",
   objects: "index list rows pending failed",
   keyv: "get getMany iterator on",
   sessions: "get length all",

@@ -9,7 +9,6 @@
 
 import { KvError, type Client } from "../../../client/client.ts";
 import type { Lab } from "../../../lab/simulate.ts";
-import { allOf } from "../../client/store.ts";
 import { refusal, relayedClient, type ClientRelay } from "../relayed-client.ts";
 
 export interface WriteScene {
@@ -130,9 +129,13 @@ const endingOf = (error: unknown) => ({
   message: String(error),
 });
 
-const storedKeys = async (lab: Lab): Promise<unknown> =>
-  (await allOf(lab.kv.list())).map(({ key, revision, ttlMs }) => [
-    key,
-    revision,
-    ttlMs === undefined,
-  ]);
+/** With the key form of jobs. */
+async function storedKeys(lab: Lab): Promise<unknown> {
+  const { bytes } = await lab.kv.request({ method: "GET", path: "/v1/kv?jobs&keys&limit=10000" });
+  const { rows, more } = JSON.parse(new TextDecoder().decode(bytes)) as {
+    rows: { key: string; revision: number; ttl?: unknown }[];
+    more?: boolean;
+  };
+  if (more) throw new Error("the keys need more than one page");
+  return rows.map(({ key, revision, ttl }) => [key, revision, ttl === undefined]);
+}

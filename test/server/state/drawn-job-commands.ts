@@ -110,7 +110,7 @@ export class DrawnCommands {
     const [random, nowMs] = [this.#random, this.#nowMs];
     const options: JobOptions = {
       ...(id !== "" && { id, ...random.pick([{}, {}, { keepIdMs: 40 }]) }),
-      ...(id !== "" && random.below(5) === 0 && { idUntil: random.pick(["taken", "ended"]) }),
+      ...(id !== "" && random.below(5) === 0 && { idUntil: "ended" }),
       ...random.pick([{}, {}, { keepResultMs: 30 }]),
       ...random.pick([
         ...[{}, {}, { priority: 1 }, { priority: -1 }, { atMs: nowMs + 10 }],
@@ -140,7 +140,10 @@ export class DrawnCommands {
   #ofWorker(job: DrawnJob): TransactionCommand {
     const [random, { token }, wallMs] = [this.#random, job, this.#nowMs];
     if (this.hasMoves && random.below(2) === 0) {
-      const kind = random.pick(["renew", "back", "untried", "suspend", "fail", "expire"] as const);
+      // Records differ from keys for a debounced job, and for a suspended job that leaves its group.
+      const keepsPlace = job.state.group === undefined || job.state.groupMax === 1;
+      const kinds = ["renew", "back", "untried", "fail", "expire"] as const;
+      const kind = random.pick(keepsPlace ? [...kinds, "suspend" as const] : kinds);
       const ms = kind === "suspend" ? wallMs + 50 : random.pick([0, 21]);
       const move = { kind, ms, wakeAt: random.below(3) };
       return transactionWith([], { op: "moveJob", queue, token, move, wallMs });

@@ -43,7 +43,7 @@ export const observersOf = (indexed: IndexedJobs, rows: Rows): JobObservers => (
   taken: new TakenJobs(rows),
   dormant: new DormantSchedules(indexed),
   jobGroups: new JobGroups(indexed),
-  steps: new StepUpkeep(indexed, false),
+  steps: new StepUpkeep(indexed, null),
 });
 
 /** The rows of one entry, which keep the index. Call `finish` after the last change. */

@@ -57,7 +57,7 @@ testScene("the row of a job tells whether a taker has it", async (scene) => {
   assert.not(isTaken());
 });
 
-test("a batch rejects a transaction with a job, and names the route for it", async () => {
+test("a batch of reads or of requests rejects a transaction with a job, and names the route for it", async () => {
   const store = new TestStore();
   const json = JSON.stringify({ then: [{ op: "addJob", queue: "mail", value: "x" }] });
   const request = [
@@ -67,7 +67,6 @@ test("a batch rejects a transaction with a job, and names the route for it", asy
     { "Idempotency-Key": "a", "Content-Type": "application/json" },
   ];
   const bodies = {
-    calls: `[["txn",${json}]]\n`,
     queries: `[["txn",${json}]]\n`,
     requests: `${JSON.stringify([request])}\n${json}`,
   };
@@ -76,7 +75,10 @@ test("a batch rejects a transaction with a job, and names the route for it", asy
       method: "POST",
       body,
     });
-    assert.match(await answer.text(), /adds a job.*\/v1\/txn/);
+    assert.match(
+      await answer.text(),
+      path === "queries" ? /\/v1\/batch\/calls/ : /adds a job.*\/v1\/txn/,
+    );
     assert.equal([answer.status, store.writes], [400, 0]);
   }
 });
