@@ -56,6 +56,7 @@ import { type Entry, entryOfJson } from "./values/entry.ts";
 import { errorWith, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
 import { indexPorts } from "./indexes/field-index.ts";
+import { ClientWorkers } from "./requests/client-workers.ts";
 import { JobBatches, type JobBatchPort } from "./jobs/job-batches.ts";
 import { JobCodecs } from "./jobs/job-codecs.ts";
 import { BatchSupport } from "./requests/batch-support.ts";
@@ -161,6 +162,7 @@ export type { JobOccurrence } from "./jobs/job-port.ts";
 export type { JobCancelOptions } from "./jobs/cancelling.ts";
 export type { AddOptions, GroupOptions, JobId } from "./requests/new-job.ts";
 export type { AddedJob, Jobs, TakeOptions, TypedJobs, WorkOptions } from "./jobs/jobs.ts";
+export type { Working } from "./jobs/jobs.ts";
 export type { QueueRate, QueueStatus, RetryFailedOptions } from "./jobs/queue-control.ts";
 export type { JobSchedule, ScheduleOptions, ScheduleTimes } from "./jobs/schedules.ts";
 export type { PendingCall } from "./objects/call-rows.ts";
@@ -234,6 +236,9 @@ export function connect(
   });
 }
 
+/** The result of `close`. It never rejects, so a program need not await it. */
+export interface Closing extends Promise<void> {}
+
 /** A client with the same endpoints and options, whose knowledge of the nodes a new client shares. */
 interface EarlierClient {
   readonly earlier: Client;
@@ -277,6 +282,7 @@ export class Client {
   readonly #objects: ObjectsInUse;
   readonly #jobPort: JobBatchPort;
   readonly #jobBatches: JobBatches;
+  readonly #workers: ClientWorkers;
 
   /** Takes what `connect` takes. `local` is the way to a node in the same process, or comes from another client. */
   constructor(
@@ -300,6 +306,8 @@ export class Client {
     this.#whole = part?.whole ?? this;
     if (part !== null) this.#signal = part.whole.#signal;
     else this.#signal = isShared ? AbortSignal.any([closing, from.signal]) : connections.signal;
+    const { clientWorkers } = connections;
+    this.#workers = isShared ? new ClientWorkers(clientWorkers) : clientWorkers;
     this.#warn = warn;
     this.#timeoutMs = timeoutMs;
     this.#eachNodeOnce = connections.eachNodeOnce;
@@ -407,14 +415,26 @@ export class Client {
     return this.cluster.status(options);
   }
 
-  /** Aborts the calls and watches of this client. The client that `connect` has returned closes those of its keyspaces too. */
-  close(): void {
+  /**
+   * Stops the workers of this client as their `stop` does, and then aborts its calls and watches. Without workers, it aborts them at
+   * once. The client that `connect` has returned closes those of its keyspaces too. Inside a handler, it resolves at once, because
+   * the client stays open for that handler.
+   */
+  close(): Closing {
+    this.#connections.forget(this.#keyspace, this);
+    const abort = (): void => this[Symbol.dispose]();
+    const closed = this.#workers.stop()?.then(abort) ?? Promise.resolve(abort());
+    return this.#workers.hasCaller ? Promise.resolve() : closed;
+  }
+
+  /** Aborts the calls and watches at once. Running handlers lose their jobs. */
+  [Symbol.dispose](): void {
     this.#connections.forget(this.#keyspace, this);
     this.#closing.abort(new Error("the client was closed"));
   }
 
-  [Symbol.dispose](): void {
-    this.close();
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 
   /** An object or an array is stored as JSON. */
@@ -664,6 +684,7 @@ export class Client {
       timeoutMs: this.#timeoutMs,
       isInProcess: this.#connections.isInProcess,
       workers: this.#connections.workers,
+      clientWorkers: this.#whole.#workers,
       support: new BatchSupport(),
       isolation: this.#connections.isolation,
       sharesRequests,

@@ -19,6 +19,7 @@ const derivingMethods = new Set<unknown>([
   "remote",
   "objects",
 ]);
+const closingMethods = new Set<unknown>(["close", Symbol.dispose, Symbol.asyncDispose]);
 const derivedProperties = new Set<unknown>(["series", "cluster"]);
 
 /** The number of recent clients that are kept although they are idle, because their requests may make further calls. */
@@ -147,7 +148,7 @@ function handleOf(
       };
       return handleOf(clients, derivation);
     }
-    if (isClient && (name === "close" || name === Symbol.dispose)) isClosed = true;
+    if (isClient && closingMethods.has(name)) isClosed = true;
     const owned = clients.current;
     return counted(owned, invoke(owned.client, name, args));
   };
@@ -175,7 +176,9 @@ function counted(owned: Owned, result: unknown): unknown {
     return result;
   }
   owned.running++;
-  return result.finally(() => {
+  const ended = result.finally(() => {
     owned.running--;
   });
+  // The promise of `work` has methods of its own.
+  return "stop" in result ? Object.assign(ended, result) : ended;
 }

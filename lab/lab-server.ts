@@ -190,7 +190,7 @@ export class LabServer {
   /** Call when the simulation has ended. Otherwise an open or relayed request keeps the whole cluster in memory. */
   close(): void {
     this.runner.stop();
-    this.#kv.close();
+    this.#kv[Symbol.dispose]();
     this.keyspaces?.relay.close();
   }
 

@@ -113,8 +113,8 @@ export class StoryLab implements Lab {
   }
 
   close(): void {
-    this.kv.close();
-    for (const node of this.nodes) node.kv.close();
+    this.kv[Symbol.dispose]();
+    for (const node of this.nodes) node.kv[Symbol.dispose]();
   }
 }
 

@@ -96,7 +96,7 @@ export function prepareNode(
       ...(canWrite && calls.length > 0 ? [finishCalls(calls, server.clock)] : []),
     ];
     if (finishing.length > 0) await Promise.all(finishing);
-    kv.close();
+    kv[Symbol.dispose]();
     await server.shutDown();
     await watchdog.stop();
     // A node that has failed keeps its files open.

@@ -9,7 +9,7 @@
  *   it exceeds `timeout`              give back and abort `job.signal`. The handler may go on, but can no longer end the job
  *   it throws the error of a step     fail, because that step has used up its attempts
  *   its steps interrupt it            suspend, give back or fail, as `job-steps.ts` decides
- *   the value cannot be decoded       fail without calling the handler, because another attempt would get the same value
+ *   the value cannot be decoded       give back without calling the handler, because a newer worker may know the value
  *
  * Each ending is repeated until a node responds or the worker stops. That includes a `finish` or `fail` of the handler.
  * After an outage has cut off a `commit`, the finish has the time of one call, and then the job returns to its queue.
@@ -167,7 +167,7 @@ export class JobRun implements HandlerRun {
     try {
       void this.#job.value;
     } catch (error) {
-      return this.#endAfter(error, { retry: false });
+      return this.#endAfter(error);
     }
     let result: unknown;
     try {

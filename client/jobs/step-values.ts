@@ -24,8 +24,12 @@ export function checkName(name: string): void {
 /** The nodes accept the dates of jobs up to this one. */
 const dateMsMax = Date.UTC(5_000, 0);
 
+/** The result of a step has a `Date` in this form. */
+const dateText = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
+
 /** Returns the function that makes a deadline of `time` and the present time of day. */
 export function deadlineOf(time: Duration | Date, field: string): (nowMs: number) => number {
+  if (typeof time === "string" && dateText.test(time)) time = new Date(time);
   if (isDate(time)) {
     const dateMs = Math.max(0, time.getTime());
     if (dateMs <= dateMsMax) return () => dateMs;

@@ -149,7 +149,7 @@ for (const how of ["a handler", "an abort", "closing"]) {
     const { kv, requests } = sharing(lab, async ({ path }, send) => {
       const response = await send();
       if (path.endsWith("/next") && how === "an abort") stop.abort();
-      if (path.endsWith("/next") && how === "closing") kv.close();
+      if (path.endsWith("/next") && how === "closing") kv[Symbol.dispose]();
       return response;
     });
     await addAll(kv, numbers(50));

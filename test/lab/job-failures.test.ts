@@ -119,19 +119,19 @@ story("a handler that hangs after `finish` loses only its place", async (lab) =>
 
 const mail = json(z.object({ to: z.string() }));
 
-story("a typed queue fails a job that it cannot decode, and goes on", async (lab) => {
+story("a typed queue retries a job that it cannot decode, and goes on", async (lab) => {
   const jobs = lab.kv.jobs("mail", mail);
   assert.is((await rejection(jobs.add({ to: 7 } as never))).field, "value");
-  await lab.kv.jobs("mail").add('{"to":7}', { id: "bad" });
+  await lab.kv.jobs("mail").add('{"to":7}', { id: "bad", retry: ["1s"] });
   await jobs.add({ to: "Ada" });
   const seen: unknown[] = [];
   const worker = startWorker(jobs, (job) => seen.push([job.value.to, job.text(), job.contentType]));
-  await until(lab, () => seen.length > 0);
+  await until(lab, () => hasState(jobs, "bad", "failed"));
   await worker.stop();
   assert.equal(seen, [["Ada", '{"to":"Ada"}', "application/json"]]);
   assert.ok(KvError.is(worker.errors[0], "undecodable"));
   const [failed] = await Array.fromAsync(jobs.list("failed"));
-  assert.equal([failed?.id, failed?.attempts], ["bad", 1]);
+  assert.equal([failed?.id, failed?.attempts], ["bad", 2]);
   assert.match(JSON.stringify(failed), "cannot be decoded: to: ");
   assert.throws(() => failed?.value, /cannot be decoded/);
   await jobs.retryFailed();

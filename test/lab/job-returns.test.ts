@@ -51,7 +51,7 @@ story("result rejects if a value after the commit is not stored", async (lab) =>
     const added = await lab.kv.jobs(fate).add("", { ...kept, id: "a" });
     const handler = async (job: Job): Promise<unknown> => {
       await job.commit(kv.txn());
-      if (fate === "closed") kv.close();
+      if (fate === "closed") kv[Symbol.dispose]();
       if (fate === "hangs") await lab.sleep("1m");
       return fate === "invalid" ? Number.NaN : 1;
     };
@@ -108,7 +108,7 @@ story("a child is rejected if its value after the commit is not stored", async (
     const parent = startWorker(parents, parentOf(lab.kv.jobs(fate), [""]));
     const handler = async (job: Job): Promise<unknown> => {
       await job.commit(kv.txn());
-      if (fate === "closed") kv.close();
+      if (fate === "closed") kv[Symbol.dispose]();
       if (fate === "hangs") await lab.sleep("1m");
       return fate === "invalid" ? Number.NaN : 1;
     };

@@ -452,7 +452,7 @@ story("children end in every way, and their parent runs twice", async (lab) => {
   await parts.cancel(cancelled?.id ?? "");
   const dying = relayedClient(lab);
   await taken(dying.kv.jobs("parts"), "1s");
-  dying.kv.close();
+  dying.kv[Symbol.dispose]();
   const worker = startWorker(parts, (job) => {
     if (job.value === 2) throw new Error("torn");
     return job.value === 3 ? "x".repeat(300_000) : job.value === 4 ? undefined : `#${job.value}`;
@@ -538,7 +538,7 @@ function supervise(
       if (!isDead) {
         isDead = true;
         state.deaths++;
-        kv.close();
+        kv[Symbol.dispose]();
         start();
       }
       return never();
@@ -548,7 +548,7 @@ function supervise(
       const response = await send();
       return isDead || diesAt(path) ? die() : response;
     });
-    state.stop = () => kv.close();
+    state.stop = () => kv[Symbol.dispose]();
     startWorker(kv.jobs("q"), (job) => handler(job, die, kv), { ttl: "1s", concurrency: 4 });
   };
   start();

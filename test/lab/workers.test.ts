@@ -53,7 +53,7 @@ for (const how of ["aborted", "closed"]) {
         lab,
         handingOver(async () => {
           await lab.kv.jobs("mail").add("two");
-          if (how === "closed") kv.close();
+          if (how === "closed") kv[Symbol.dispose]();
           else stop.abort();
           await lab.sleep("2s");
         }),

@@ -22,7 +22,7 @@ export function kvSide(lab: Lab): Side & { stop(): Promise<unknown> } {
     async takeAndDie() {
       const { kv } = relayedClient(lab);
       log.push((await kv.jobs(queueName).take({ ttl: "1s" }))?.text() ?? "nothing");
-      kv.close();
+      kv[Symbol.dispose]();
     },
     add: async (name, options) => (await jobs.add(name, options?.kv)).id,
     call: async ({ kv }) => kv(jobs, lab.kv),

@@ -150,7 +150,7 @@ export class ClientScene {
   }
 
   closeClients(): void {
-    for (const client of this.#clients) client.close();
+    for (const client of this.#clients) client[Symbol.dispose]();
   }
 
   /** Waits for a call. It may fail only with a `KvError`, and only for a reason. */

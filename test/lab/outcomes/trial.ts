@@ -106,7 +106,7 @@ async function runTrial(
     const nth = ++requests - fault.after;
     const failure = nth > 0 ? laterFaults[fault.later](nth) : null;
     const response = await (failure ?? relay?.(request, send) ?? send());
-    if (nth === 0 && fault.later === "a closed client") kv.close();
+    if (nth === 0 && fault.later === "a closed client") kv[Symbol.dispose]();
     if (nth === 0 && fault.isLost) throw new TypeError("read ECONNRESET");
     return response;
   };
@@ -120,7 +120,7 @@ async function runTrial(
   isCalling = false;
   await lab.sleep(resendsMs);
   const hasChanged = JSON.stringify(await state()) !== before;
-  kv.close();
+  kv[Symbol.dispose]();
   return { ...ended, hasChanged, requests };
 }
 

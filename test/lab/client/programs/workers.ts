@@ -81,7 +81,7 @@ class Workers {
     while (!this.#isDrained) {
       const kv = scene.connect();
       while (!this.#isDrained && scene.chance(0.8)) await this.#work(kv.jobs(queue));
-      await this.#work(kv.jobs(queue), () => kv.close());
+      await this.#work(kv.jobs(queue), () => kv[Symbol.dispose]());
     }
   }
 

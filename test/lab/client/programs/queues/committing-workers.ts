@@ -67,7 +67,7 @@ export class CommittingWorkers {
     });
     const die = (): void => {
       isDead = true;
-      kv.close();
+      kv[Symbol.dispose]();
     };
     return { kv, faults: { stall: (ms) => (stalling = scene.sleep(ms)), die } };
   }

@@ -28,7 +28,7 @@ export const jobFamilies: Program = async (scene) => {
     for (let kills = 0; kills <= parentRetry.length; kills++) {
       const { kv, begun } = startProcess(scene);
       await scene.until(() => isEnded || (kills < parentRetry.length && begun.size === 2));
-      kv.close();
+      kv[Symbol.dispose]();
       await scene.rest(6_000);
     }
     const ended = await ending;

@@ -28,11 +28,11 @@ export const jobKillers: Program = async (scene) => {
       if (id !== "deadly") return scene.sleep(7_000 + random.below(8_000));
       await scene.sleep(500 + random.below(2_000));
       isDead = true;
-      kv.close();
+      kv[Symbol.dispose]();
     };
     void kv.jobs(queue).work(handler, { concurrency: 4, ttl: "2s", onLost: () => {} });
     await scene.until(() => isDead || isEmpty());
-    kv.close();
+    kv[Symbol.dispose]();
     await scene.rest(4_000);
   }
   for (const id of ids) {

@@ -105,7 +105,7 @@ class Orders {
       if (scene.isOver) return;
       if (isFrail && scene.chance(0.1)) {
         scene.coverage.add("a worker dies in a step");
-        scene.atAnyStep(() => ((isDead = true), kv.close()), 10);
+        scene.atAnyStep(() => ((isDead = true), kv[Symbol.dispose]()), 10);
       }
       if (isFrail && scene.chance(0.15))
         await (stalling = scene.sleep(ttlMs * (0.5 + 2 * scene.random.float())));
