@@ -56,6 +56,7 @@ import { type Entry, entryOfJson } from "./values/entry.ts";
 import { errorWith, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
 import { indexPorts } from "./indexes/field-index.ts";
+import { TraceSupport } from "./requests/trace-support.ts";
 import { ClientWorkers } from "./requests/client-workers.ts";
 import { JobBatches, type JobBatchPort } from "./jobs/job-batches.ts";
 import { JobCodecs } from "./jobs/job-codecs.ts";
@@ -331,11 +332,16 @@ export class Client {
       closing: this.#signal,
     };
     this.#port = port;
-    this.#jobPort = this.#newJobPort(sharesRequests);
+    const traces = new TraceSupport(
+      connections.origin,
+      async (signal) => (await this.status({ signal })).features,
+    );
+    this.#jobPort = { ...this.#newJobPort(sharesRequests), traces };
     const keysPort: KeyCallsPort = {
       ...port,
       keyspace: this.#keyspace,
       origin: connections.origin,
+      traces,
       hasIdempotencyKeys: connections.idempotencyKeys,
       timeoutMs,
       sharesRequests,
@@ -679,7 +685,7 @@ export class Client {
     return new Jobs(name, { port: this.#jobPort, batches: this.#jobBatches, codecs });
   }
 
-  #newJobPort(sharesRequests: () => boolean): JobBatchPort {
+  #newJobPort(sharesRequests: () => boolean): Omit<JobBatchPort, "traces"> {
     return {
       timeoutMs: this.#timeoutMs,
       isInProcess: this.#connections.isInProcess,

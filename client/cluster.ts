@@ -40,6 +40,8 @@ export interface ClusterStatus {
   readonly version: string;
   /** The commit that the node was built from. Null if it is unknown. */
   readonly gitCommit?: string | null;
+  /** The features that are in force. */
+  readonly features?: readonly string[];
   /** The release to whose features and formats `--features-of` holds the node. Absent without a hold. */
   readonly featuresOf?: string;
   readonly uptimeSeconds: number;

@@ -21,6 +21,7 @@ import { currentContext } from "../values/call-context.ts";
 import { errorWith, isOutage, KvError } from "../values/error.ts";
 import { attempt } from "../values/attempt.ts";
 import { after } from "../values/time.ts";
+import { WorkSpans } from "../values/traces.ts";
 import { reasonOf } from "./failure-reason.ts";
 import type { JobBatches, JobPlace } from "./job-batches.ts";
 import { asErrorOfResult, type JobCodecs } from "./job-codecs.ts";
@@ -55,6 +56,8 @@ export class JobRun implements HandlerRun {
   /** Null until the handler makes a call. */
   steps: JobSteps | null = null;
   isAtTop = false;
+  /** Null unless the program has an SDK of OpenTelemetry. */
+  readonly spans: WorkSpans | null;
   readonly #options: JobRunOptions;
   readonly #patience: Patience;
   readonly #custody: JobCustody;
@@ -76,6 +79,13 @@ export class JobRun implements HandlerRun {
     const { port, batches, codecs, timeoutMs } = options;
     this.#options = options;
     this.#patience = patience;
+    this.spans = WorkSpans.begin(held.traceparent, `process ${options.queue}`, {
+      "messaging.system": "kv",
+      "messaging.operation.name": "process",
+      "messaging.destination.name": options.queue,
+      "messaging.message.id": held.id,
+      "kv.job.attempt": held.attempt,
+    });
     this.#timeout = timeoutMs === undefined ? undefined : new AbortController();
     this.#custody = new JobCustody(port, held, this.#timeout?.signal);
     if (held.acceptsLateResult === true) this.#custody.lateResult = new LateResult(port, held);
@@ -144,6 +154,7 @@ export class JobRun implements HandlerRun {
   abandon(): Promise<void> {
     const { held } = this.#custody;
     this.#cancelTimer?.();
+    this.spans?.end();
     // The job has run. So if it has failed meanwhile, it is not restored as an unbegun last attempt would be.
     const call: TokenCall = (token) =>
       this.#options.batches.giveBack({ ...held, token, attemptsLeft: undefined });
@@ -151,7 +162,11 @@ export class JobRun implements HandlerRun {
   }
 
   /** Never rejects. The request that finishes a job without a result also takes the next job for `place`. */
-  async run(place: JobPlace): Promise<void> {
+  run(place: JobPlace): Promise<void> {
+    return this.spans?.whole(() => this.#run(place)) ?? this.#run(place);
+  }
+
+  async #run(place: JobPlace): Promise<void> {
     await this.#attempt(place);
     void this.steps?.release();
     const deferred = this.#deferred ?? [];
@@ -337,6 +352,7 @@ export class JobRun implements HandlerRun {
     this.#timeout?.abort(error);
     void this.steps?.interrupt({ kind: "over", error });
     this.#custody.lateResult?.drop();
+    this.spans?.fail(error);
     onError(error, this.#job);
     await returning;
   }
@@ -376,6 +392,7 @@ export class JobRun implements HandlerRun {
 
   /** Reports an error of the attempt, and gives the job back with it. */
   async #endAfter(error: unknown, terms: { readonly retry?: false } = {}): Promise<void> {
+    this.spans?.fail(error);
     if (!this.#isOfCancellation(error)) this.#options.onError(error, this.#job);
     if (this.#custody.isOver) return;
     const { steps } = this;
@@ -402,6 +419,7 @@ export class JobRun implements HandlerRun {
   }
 
   #reportLost(error: unknown, what: string): void {
+    this.spans?.fail(error);
     const { reason } = this.#custody.signal as { readonly reason: unknown };
     const isLeaseLost = KvError.is(reason) && reason !== this.#timeout?.signal.reason;
     const explained = (cause: KvError): KvError => {

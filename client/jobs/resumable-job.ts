@@ -14,6 +14,7 @@ import { badArgument, decoded } from "../values/error.ts";
 import { attempt } from "../values/attempt.ts";
 import { checkOf, isSchema, type StandardSchema } from "../values/schema.ts";
 import type { Duration } from "../values/time.ts";
+import type { WorkSpans } from "../values/traces.ts";
 import {
   awaitChildren,
   childQueues,
@@ -67,6 +68,7 @@ export interface HandlerRun {
   readonly steps: JobSteps | null;
   /** Whether the handler has not yet awaited anything. */
   readonly isAtTop: boolean;
+  readonly spans: WorkSpans | null;
   beginSteps(): JobSteps;
   defer(cleanUp: () => unknown): void;
   report(error: unknown): void;
@@ -138,7 +140,8 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
       if (typeof run !== "function")
         throw badArgument("`run` is not a function; use `job.step(name, async () => …)`", "run");
       const { retryMs, expect } = stepOptionsOf(options);
-      const terms = { run, retryMs, expect, onError: (error: unknown) => handlerRun.report(error) };
+      const onError = (error: unknown): void => handlerRun.report(error);
+      const terms = { run, retryMs, expect, onError, spans: handlerRun.spans };
       const result = (isHeard: () => boolean): never => {
         const end =
           steps.history.endOf(name)?.record ?? steps.history.get({ kind: "step", name, at: 0 });

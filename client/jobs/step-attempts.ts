@@ -9,6 +9,7 @@ import { repeatOnConflict } from "../keys/conflict-loop.ts";
 import type { Transaction } from "../keys/transaction.ts";
 import { contextVariable, type ContextVariable } from "../values/call-context.ts";
 import { KvError } from "../values/error.ts";
+import type { WorkSpans } from "../values/traces.ts";
 import { reasonOf } from "./failure-reason.ts";
 import type { Call, JobSteps } from "./job-steps.ts";
 import { jsonOfError, type ErrorClass } from "./step-errors.ts";
@@ -22,6 +23,7 @@ export interface StepTerms {
   readonly expect: readonly ErrorClass[];
   /** Gets the error of each attempt that is retried. */
   readonly onError: (error: unknown) => void;
+  readonly spans: WorkSpans | null;
 }
 
 interface RunningStep {
@@ -87,13 +89,11 @@ function attemptsLeftOf(steps: JobSteps, tries: number, { retryMs }: StepTerms) 
 }
 
 /** Null if the step is stored. */
-async function attemptOnce(running: RunningStep, { run }: StepTerms): Promise<Failure> {
+async function attemptOnce(running: RunningStep, { run, spans }: StepTerms): Promise<Failure> {
   const { steps, call } = running;
   const { port, signal } = steps.custody;
   const name = JSON.stringify(call.name);
   const runAndCommit = async (): Promise<Transaction<[], [], false> | null> => {
-    const obstacle = steps.obstacle(call) ?? unstoredFailure(steps);
-    if (obstacle !== null) return obstacle;
     const txn = port.txn();
     const result = await steps.run(call, () =>
       runningStep.run(running, () => withinStep(txn, run)),
@@ -110,8 +110,13 @@ async function attemptOnce(running: RunningStep, { run }: StepTerms): Promise<Fa
     if (problem !== null && problem !== unmet) throw problem as Error;
     return problem === null ? null : txn;
   };
+  const runUnlessStopped = () =>
+    steps.obstacle(call) ??
+    unstoredFailure(steps) ??
+    spans?.part(`step ${call.name}`, { "kv.step.name": call.name }, runAndCommit) ??
+    runAndCommit();
   try {
-    if (await repeatOnConflict(runAndCommit, signal)) return null;
+    if (await repeatOnConflict(runUnlessStopped, signal)) return null;
   } catch (error) {
     // The step is not to blame if it has obeyed the signal.
     return steps.custody.signal.aborted ? steps.interruptByAbort() : { error };

@@ -80,6 +80,8 @@ import type { Integer } from "../values/integer.ts";
 import type { DeletionSelection, Selection } from "../values/selection.ts";
 import type { Duration } from "../values/time.ts";
 import { valueCopyOf } from "../values/value-bytes.ts";
+import { activeTraceparent } from "../values/traces.ts";
+import type { TraceSupport } from "../requests/trace-support.ts";
 import type { RequestPort } from "../requests/port.ts";
 
 /** The maximum number of keys that `getMany` reads at the same time, for each shard. They fit into one request. */
@@ -90,6 +92,7 @@ export type KeyCallsPort = RequestPort &
     readonly keyspace: string;
     /** See `Connections.origin`. */
     readonly origin: object;
+    readonly traces: TraceSupport;
     readonly startWait: (key: string) => WaitStart;
   };
 
@@ -303,11 +306,23 @@ export class KeyCalls {
     const send = transactionSender(this.#transactions, names);
     const call = { signal: options.signal, write: true };
     const claims = claimsOf(json);
-    if (hasPinnedPut(json)) {
-      return this.#order.run(claims, call, async () =>
-        send(await withStoredParts(json, (key, at) => this.#stored(key, at, options)), options),
-      );
+    const { traces } = this.#port;
+    const traceparent = traceparentOf(json, options);
+    if (traceparent !== undefined) traces.learn();
+    const traced = (given: TransactionJson): TransactionJson =>
+      traceparent !== undefined && traces.isOn ? withTrace(given, traceparent) : given;
+    const learning = traceparent === undefined ? null : traces.learning;
+    if (hasPinnedPut(json) || learning !== null) {
+      return this.#order.run(claims, call, async () => {
+        if (learning !== null) await learning;
+        const stored = (key: string, at: number | undefined) => this.#stored(key, at, options);
+        return send(
+          traced(hasPinnedPut(json) ? await withStoredParts(json, stored) : json),
+          options,
+        );
+      });
     }
+    json = traced(json);
     const queues = this.#together.writeQueues;
     const joined = this.#order.strandFor(claims, queues.use);
     if (joined === null || !fitsInStrand(json, options, this.#together)) {
@@ -357,6 +372,19 @@ export class KeyCalls {
   ): Promise<T> {
     return this.#order.run([{ keys, use }], { signal, write: use === "write" }, send);
   }
+}
+
+const isAddition = (operation: object): boolean => "op" in operation && operation.op === "addJob";
+
+/** With the program's own idempotency key, a repeat from another trace must have an equal body. */
+function traceparentOf(json: TransactionJson, options: RequestOptions): string | undefined {
+  const addsJob = json.then.some(isAddition) || json.else.some(isAddition);
+  return addsJob && typeof options.idempotencyKey !== "string" ? activeTraceparent() : undefined;
+}
+
+function withTrace(json: TransactionJson, traceparent: string): TransactionJson {
+  const traced = (each: object) => (isAddition(each) ? { ...each, traceparent } : each);
+  return { ...json, then: json.then.map(traced), else: json.else.map(traced) };
 }
 
 /** The row in the results of a transaction with one `get`. */

@@ -2,6 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import * as v from "valibot";
+import { traceparentForm } from "../../../client/wire/traceparent.ts";
 import {
   isOfQueue,
   priorityMax,
@@ -134,6 +135,14 @@ export const newJobFields = {
     withTraits(countField(1, groupMaxMax), { label: "N" }),
     "The job starts only while fewer earlier jobs of its group are unfinished. With 1, they run one after the other.",
   ),
+  traceparent: optionalField(
+    parsedBy(
+      v.string(),
+      (text) => (traceparentForm.test(text) ? text : null),
+      "a traceparent of W3C Trace Context, with the version 00",
+    ),
+    "The span that adds the job, in the form of W3C Trace Context. Workers get it with the job. It is not stored during a hold.",
+  ),
 };
 
 /** A group has one order, so no option may give a job another place. */
@@ -187,7 +196,9 @@ export function newJobOf(
   }
   const retryMs = retry === undefined ? retryMsDefault : (retry ?? []);
   const delayMs = delay ?? 0;
-  const job = { value, contentType: contentType ?? null, delayMs, retryMs, keysIfFailed: keys };
+  const plain = { value, contentType: contentType ?? null, delayMs, retryMs, keysIfFailed: keys };
+  const { traceparent } = fields;
+  const job = traceparent === undefined ? plain : { ...plain, traceparent };
   const { keepId = id === undefined || idUntil ? undefined : keepIdMsDefault } = fields;
   if ((id ?? at ?? keepId ?? keepResult ?? group) === undefined && !priority) return job;
   return {

@@ -99,13 +99,20 @@ export function firstStateOf({ retryMs, keysIfFailed, options }: NewJob): JobSta
   };
 }
 
+/** During a hold, the nodes store only what 1.4.0 stores. */
+export const storableJob = (job: NewJob, hasJobRecords: boolean): NewJob =>
+  hasJobRecords || job.traceparent === undefined ? job : { ...job, traceparent: undefined };
+
 const plainState = jobStateBytes({ attempt: 0, retryMs: retryMsDefault });
 
 /** The operation that adds a job after all earlier jobs with its priority and its time, unless its id is taken. */
 export function putJobInOrder(queue: string, token: string, job: NewJob): PutJobOperation {
-  const { value, contentType } = job;
+  const { value, contentType, traceparent } = job;
   const isPlain = job.retryMs === retryMsDefault && job.keysIfFailed.length === 0 && !job.options;
-  const state = isPlain ? plainState : jobStateBytes(firstStateOf(job));
+  const state =
+    isPlain && traceparent === undefined
+      ? plainState
+      : jobStateBytes({ ...firstStateOf(job), traceparent });
   const placing = { delayMs: job.delayMs, hasNewId: job.options?.id === undefined };
   return { op: "putJob", queue, token, state, value, contentType, placing };
 }

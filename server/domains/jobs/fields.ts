@@ -95,6 +95,7 @@ export const takenJob = v.object({
     v.boolean(),
     "If true, `putStep` takes `holdMs` and the kinds that need it.",
   ),
+  traceparent: optionalField(v.string(), "The span that has added the job."),
 });
 
 export const takenJobJson = ({
@@ -113,6 +114,7 @@ export const takenJobJson = ({
   group,
   isFresh,
   ordersSteps,
+  traceparent,
 }: TakenJob) => ({
   token,
   attempt,
@@ -130,4 +132,5 @@ export const takenJobJson = ({
   group,
   fresh: isFresh,
   ordersSteps,
+  traceparent,
 });

@@ -203,6 +203,7 @@ const takenJobOf = (
   acceptsLateResult: (state.parent ? hasJobRecords : state.keepResultMs) ? true : undefined,
   schedule: scheduleIn(state),
   group: state.group,
+  traceparent: state.traceparent,
   ...(state.failure && reasonIn(state, state.failure.hasLeaseEnded)),
   value,
 });

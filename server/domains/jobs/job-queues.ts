@@ -51,7 +51,12 @@ import {
   type TakenJob,
   type Taking,
 } from "../../store/jobs.ts";
-import { firstTokenOf, jobIdsOf, putJobInOrder } from "../../api/operations/new-jobs.ts";
+import {
+  firstTokenOf,
+  jobIdsOf,
+  putJobInOrder,
+  storableJob,
+} from "../../api/operations/new-jobs.ts";
 import type { Store } from "../../store/store.ts";
 import { addedAnswer } from "./added-jobs.ts";
 import { JobExchange, type AskedJobs, type Exchanged } from "./job-exchange.ts";
@@ -146,7 +151,10 @@ export class JobQueues {
 
   #additionOf(queue: string, jobs: readonly NewJob[]): TransactionCommand {
     const [nowMs, ids] = [this.#logMs, jobIdsOf(this.#node)];
-    const then = jobs.map((job) => putJobInOrder(queue, firstTokenOf(job, nowMs, ids), job));
+    const { hasJobRecords } = this.#node.replica;
+    const then = jobs.map((job) =>
+      putJobInOrder(queue, firstTokenOf(job, nowMs, ids), storableJob(job, hasJobRecords)),
+    );
     return { op: "transaction", conditions: [], then, otherwise: [] };
   }
 

@@ -40,6 +40,7 @@ export async function loggedForms(
     nowMs: clocks.logMs,
     wallMs: clocks.wallMs,
     ids: jobIdsOf(jobs),
+    hasJobRecords: jobs.replica.hasJobRecords,
     newLink: () => Buffer.from(jobs.random.bytes(linkBytes)).toString("base64url"),
   };
   return { ok: true, logged: (sent) => withPutsOfJobs(sent, context) };

@@ -76,6 +76,7 @@ export function operationJson(operation: RequestedOperation): object {
         ...kept,
         group,
         groupMax,
+        traceparent: operation.traceparent,
       };
     }
     case "finishJob": {

@@ -20,7 +20,7 @@ import {
 import type { Row } from "../commands/row.ts";
 import type { AppendStepOperation, TransactionOperationResult } from "../commands/transaction.ts";
 import type { RowReader, Rows } from "../rows/rows.ts";
-import { jobStateIn, steppedState } from "./job-state.ts";
+import { jobStateIn, steppedState, untracedStateIn } from "./job-state.ts";
 import {
   appendLine,
   endOfPages,
@@ -41,12 +41,12 @@ export const isUnfinished = (rows: RowReader, queue: string, id: string): boolea
 export function appendStep(
   rows: Rows,
   { queue, token, isSignal, line }: AppendStepOperation,
-  revision: Index,
+  { revision, hasRecords }: { readonly revision: Index; readonly hasRecords: boolean },
 ): TransactionOperationResult | Failed {
   const id = partsOfToken(token)?.id ?? "";
   // A signal leaves the state alone, because a renewal may have read it and will write it back.
   const held = isSignal ? null : rows.get(dueKey(queue, token));
-  const state = held && jobStateIn(held.value);
+  const state = held && (hasRecords ? jobStateIn : untracedStateIn)(held.value);
   if (isSignal && !isUnfinished(rows, queue, id)) return rejected("jobUnknown", null);
   if (!isSignal && state?.isTaken !== true) return rejected("jobLost", null);
   const problem = addLine(rows, { queue, id, isSignal, line }, revision);

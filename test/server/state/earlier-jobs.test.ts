@@ -14,6 +14,7 @@ import {
 } from "../../../server/state/commands/transaction.ts";
 import { concurrencyKey } from "../../../server/state/jobs/job-gate.ts";
 import { recordKeyOf } from "../../../server/state/jobs/job-record.ts";
+import { lineOf } from "../../../server/state/jobs/step-pages.ts";
 import { execute } from "../../../server/state/keys/execute.ts";
 import type { Feature } from "../../../server/state/features/known-features.ts";
 import { rulesIn } from "../../../server/state/rules.ts";
@@ -39,6 +40,11 @@ class Queue {
   add(token: string, state: string): void {
     this.put(jobValueKey("q", token.slice(-1)), "value");
     this.put(dueKey("q", token), state);
+  }
+
+  step(token: string, isSignal: boolean): void {
+    const line = lineOf({ kind: isSignal ? "signal" : "step", name: "s", at: 0, storedMs: 1 });
+    this.#run({ op: "appendStep", queue: "q", token, isSignal, line });
   }
 
   /** The stored states of the taken jobs. */
@@ -72,6 +78,23 @@ test("before job options, an exchange changes only the two rows of each job", ()
     "q/job/8",
     "q/job/9",
   ]);
+});
+
+test("before job-records, no entry keeps a trace that an import has brought", () => {
+  const queue = new Queue([...withJobTurns, "job-groups", "step-records"]);
+  const trace = '"traceparent":"00-a-b-01"';
+  queue.add("00000000000001-a", `{"attempt":0,${trace}}`);
+  assert.equal(queue.next(1), ['{"attempt":1,"isTaken":true}']);
+  queue.add("00000000009000-b", `{"attempt":1,"isTaken":true,${trace}}`);
+  queue.step("00000000009000-b", false);
+  const suspension = '"suspension":{"wakeAt":1,"sinceMs":1}';
+  queue.add("_r100w.00000000009000-c", `{"attempt":0,${suspension},${trace}}`);
+  queue.step("_r100w.00000000009000-c", true);
+  const values = [...queue.stored.values()].map(({ value }) => Buffer.from(value).toString());
+  assert.equal(
+    values.filter((value) => value.includes("traceparent")),
+    [],
+  );
 });
 
 test("before job options, a take drops the error of a job", () => {

@@ -14,7 +14,7 @@ import type { Rows } from "../../rows/rows.ts";
 import type { DueJobs } from "./due-jobs.ts";
 import type { JobGate } from "../../jobs/job-gate.ts";
 import { IndexedJobs, observersOf } from "./indexed-jobs.ts";
-import { jobStateIn, takenForms } from "../../jobs/job-state.ts";
+import { untracedStateIn, takenForms } from "../../jobs/job-state.ts";
 import { nextJobs } from "./next-jobs.ts";
 import { tokenToAdd } from "./reused-ids.ts";
 import { cancelJob, finishJob, putJob } from "./single-jobs.ts";
@@ -27,7 +27,7 @@ export interface KeyedRules {
   /** Whether the index treats a key with such a token as a job. */
   readonly isIndexed: (parts: Omit<TokenParts, "id">) => boolean;
   /** Reads the state of a job that is finished, or that may hold an id. */
-  readonly stateIn: typeof jobStateIn;
+  readonly stateIn: typeof untracedStateIn;
 
   /** A transaction finishes jobs before it adds others, so that a job can pass its id to its successor. */
   readonly finishesFirst: boolean;
@@ -43,7 +43,7 @@ export interface KeyedRules {
   readonly needsGate: (due: DueJobs) => boolean;
   readonly concurrencyOf: (gate: JobGate) => number | null;
   /** Reads the state of a job that `nextJobs` takes. */
-  readonly stateToTake: typeof jobStateIn;
+  readonly stateToTake: typeof untracedStateIn;
   readonly takenBytes: (before: JobState) => Uint8Array;
 }
 
@@ -57,7 +57,7 @@ export const keyedRules: KeyedRules = {
   indexed: (rows, rules, unwatched) => new IndexedJobs(rows, rules, unwatched),
   observersOf,
   isIndexed: () => true,
-  stateIn: jobStateIn,
+  stateIn: untracedStateIn,
   finishesFirst: true,
   tokenToAdd,
   removePages,
@@ -65,7 +65,7 @@ export const keyedRules: KeyedRules = {
   canTake: () => true,
   needsGate: (due) => due.hasMoreThanPlainJobs,
   concurrencyOf: (gate) => gate.concurrency,
-  stateToTake: jobStateIn,
+  stateToTake: untracedStateIn,
   takenBytes: (before) => takenForms(before).stateBytes,
 };
 
