@@ -16,7 +16,7 @@ export interface WaitingTake {
 }
 
 /** The replica with the queues. It checks no rights, so it serves only for the hidden rows of jobs. */
-export interface JobReplica extends Pick<Store, "get" | "list" | "transact"> {
+export interface JobReplica extends Pick<Store, "get" | "getMany" | "list" | "transact"> {
   readonly waitingTakes: { add(queue: string, waitMs: number): WaitingTake | null };
   /** Missing until the replica has a state. */
   readonly queueListeners?: QueueListeners | undefined;

@@ -21,6 +21,7 @@ import {
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
+import { jobInRecord, recordKeyOf } from "../../state/jobs/job-record.ts";
 import { jobStateIn, scheduleIn } from "../../state/jobs/job-state.ts";
 import { isOrdered } from "../../state/jobs/step-pages.ts";
 import type { Failure, Result } from "../../store/failure.ts";
@@ -123,20 +124,36 @@ export class JobExchange {
     tokens: readonly string[],
     suspects: readonly string[] = [],
   ): Promise<TakenJob[] | Failure> {
-    const keys = tokens.flatMap((token) => [dueKey(queue, token), valueKeyOfJob(queue, token)]);
-    const rows: (Row | null)[] = [];
-    while (rows.length < keys.length) {
-      const read = await this.#port.store.getMany(keys.slice(rows.length), { isAfterWrite: true });
-      if (!read.ok) return read;
-      rows.push(...read.rows);
-    }
-    const { hasJobRecords } = this.#port.node.replica;
-    return tokens.flatMap((token, at) => {
-      const [state, value] = [rows[2 * at], rows[2 * at + 1]];
-      if (!state || !value) return [];
-      const job = takenJobOf(token, jobStateIn(state.value), value, hasJobRecords);
-      return suspects.includes(token) ? { ...job, isSuspect: true } : job;
+    const { store, node } = this.#port;
+    const { hasJobRecords } = node.replica;
+    // The take has checked the rights. Most jobs are one small record, and the others are read in their key form.
+    const recordKeys = tokens.map((token) =>
+      recordKeyOf(queue, token.slice(token.indexOf("-") + 1)),
+    );
+    const records = hasJobRecords ? await rowsAfterWrite(node.replica, recordKeys) : [];
+    if ("ok" in records) return records;
+    const whole = tokens.map((token, at) => {
+      const job = records[at] && jobInRecord(queue, records[at]);
+      const value = job?.token === token &&
+        job.value && { value: job.value, contentType: job.contentType };
+      return job && value ? takenJobOf(token, job.state, value, true) : null;
     });
+    const keys = tokens.flatMap((token, at) =>
+      whole[at] ? [] : [dueKey(queue, token), valueKeyOfJob(queue, token)],
+    );
+    const rows = await rowsAfterWrite(store, keys);
+    if ("ok" in rows) return rows;
+    const jobs: TakenJob[] = [];
+    for (let [at, next] = [0, 0]; at < tokens.length; at++) {
+      const token = tokens[at] as string;
+      const [state, value] = whole[at] ? [] : [rows[next++], rows[next++]];
+      const job =
+        state && value
+          ? takenJobOf(token, jobStateIn(state.value), value, hasJobRecords)
+          : whole[at];
+      if (job) jobs.push(suspects.includes(token) ? { ...job, isSuspect: true } : job);
+    }
+    return jobs;
   }
 
   /** Step 4. A job whose records cannot be read is withheld too. */
@@ -179,6 +196,19 @@ export class JobExchange {
   }
 }
 
+async function rowsAfterWrite(
+  store: Pick<Store, "getMany">,
+  keys: readonly string[],
+): Promise<(Row | null)[] | Failure> {
+  const rows: (Row | null)[] = [];
+  while (rows.length < keys.length) {
+    const read = await store.getMany(keys.slice(rows.length), { isAfterWrite: true });
+    if (!read.ok) return read;
+    rows.push(...read.rows);
+  }
+  return rows;
+}
+
 /** The tokens that an exchange has met instead of a job to take, as text. They are stored, so a repeated request makes the same tries. */
 function obstaclesIn(answer: TransactionAnswer): string {
   const exchange = answer.ok ? answer.results[0] : undefined;
@@ -188,7 +218,7 @@ function obstaclesIn(answer: TransactionAnswer): string {
 const takenJobOf = (
   token: string,
   state: JobState,
-  value: Row,
+  value: TakenJob["value"],
   hasJobRecords: boolean,
 ): TakenJob => ({
   token,

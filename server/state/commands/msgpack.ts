@@ -219,6 +219,17 @@ export class Reader {
     }
   }
 
+  /** Like `text`, but returns `last` if that is equal. A comparison costs less than a new text, which must also be hashed again. */
+  repeatedText(bytesMax: number, last: string): string | null {
+    const [before, start] = [this.#at, this.#field(0xd9, bytesMax)];
+    if (start < 0) return null;
+    let equal = this.#at - start === last.length ? 0 : Infinity;
+    while (equal < last.length && this.#data[start + equal] === last.charCodeAt(equal)) equal++;
+    if (equal === last.length && this.#isAscii(start)) return last;
+    this.#at = before;
+    return this.text(bytesMax);
+  }
+
   textOrNil(bytesMax: number): string | null {
     return this.skipNil() ? null : this.text(bytesMax);
   }

@@ -332,6 +332,21 @@ function readJobState(reader: Reader): Uint8Array {
   return state;
 }
 
+/** Most new jobs have one queue and one content type too. */
+let [lastQueue, lastJobType] = ["q", ""];
+
+function readQueue(reader: Reader): string {
+  const queue = reader.repeatedText(keyBytesMax, lastQueue);
+  if (queue === lastQueue || isKey(queue)) return (lastQueue = queue);
+  reader.fail();
+  return "";
+}
+
+const readJobType = (reader: Reader): string | null =>
+  reader.skipNil()
+    ? null
+    : (lastJobType = reader.repeatedText(contentTypeBytesMax, lastJobType) ?? "");
+
 function readTtl(reader: Reader): number {
   const ttlMs = reader.count(ttlMsMax);
   if (ttlMs === 0) reader.fail();
@@ -470,8 +485,8 @@ function readOperation(reader: Reader): TransactionOperation | null {
     }
     case "putJob":
     case "putJobInOrder": {
-      const [queue, token, state] = [readKey(reader), readJobToken(reader), readJobState(reader)];
-      const { value, contentType } = readContent(reader);
+      const [queue, token, state] = [readQueue(reader), readJobToken(reader), readJobState(reader)];
+      const [value, contentType] = [readValue(reader), readJobType(reader)];
       if (op === "putJob") return { op, queue, token, state, value, contentType };
       const placing = { delayMs: reader.count(ttlMsMax), hasNewId: reader.boolean() };
       return { op: "putJob", queue, token, state, value, contentType, placing };

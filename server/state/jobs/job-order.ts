@@ -12,7 +12,7 @@
  * Only an empty node is removed. So the worst case is one row for each job.
  */
 
-import { must } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import type { Index } from "../../raft/entry.ts";
 import type { RowReader, Rows } from "../rows/rows.ts";
 
@@ -74,13 +74,27 @@ function bytesOf(node: OrderNode): Uint8Array {
 }
 
 /** The first position from `from` on whose token is not before `token`. */
-function placeIn(tokens: readonly string[], token: string, from: number): number {
-  for (let to = tokens.length; from < to;) {
+function placeIn(
+  tokens: readonly string[],
+  token: string,
+  from: number,
+  to = tokens.length,
+): number {
+  while (from < to) {
     const middle = (from + to) >>> 1;
     if ((tokens[middle] as string) < token) from = middle + 1;
     else to = middle;
   }
   return from;
+}
+
+/** Most tokens come last. `splice` takes several times as long as this loop. */
+function insertInto(tokens: string[], token: string): void {
+  let at = tokens.push(token) - 1;
+  if (at === 0 || (tokens[at - 1] as string) < token) return;
+  for (const place = placeIn(tokens, token, 0, at); at > place; at--)
+    tokens[at] = tokens[at - 1] as string;
+  tokens[at] = token;
 }
 
 /** The position of the child that would have the token. */
@@ -229,7 +243,7 @@ export class JobOrder {
 
   #insert(node: OrderNode, token: string): void {
     const { tokens, children, counts } = node;
-    if (children === null) return void tokens.splice(placeIn(tokens, token, 0), 0, token);
+    if (children === null) return insertInto(tokens, token);
     const at = childFor(node, token);
     const child = this.#own(children[at] as number);
     (counts[at] as number)++;
@@ -264,8 +278,10 @@ export class JobOrder {
   #remove(node: OrderNode, token: string): void {
     const { tokens, children, counts } = node;
     if (children === null) {
-      const [removed] = tokens.splice(placeIn(tokens, token, 0), 1);
-      return void must(removed === token || null, "the order of a queue has each of its jobs");
+      const at = tokens[0] === token ? 0 : placeIn(tokens, token, 0);
+      assert(tokens[at] === token, "the order of a queue has each of its jobs");
+      for (let to = at + 1; to < tokens.length; to++) tokens[to - 1] = tokens[to] as string;
+      return void tokens.pop();
     }
     const at = childFor(node, token);
     this.#remove(this.#own(children[at] as number), token);

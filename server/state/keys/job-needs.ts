@@ -91,9 +91,12 @@ export function namesItsJobs(work: JobWork): boolean {
   return work.op === "nextJobs" ? work.take === 0 : work.op !== "migrateJobs";
 }
 
+/** The rows of a job that is finished were fetched for its take, so they tell little. */
+const finishShare = 1 / 8;
+
 function jobCountOf(work: JobWork): number {
   if ("kind" in work) return work.kind === "key" || work.use === "count" ? 1 : work.limit;
-  if (work.op === "nextJobs") return work.finish.length + work.take;
+  if (work.op === "nextJobs") return work.finish.length * finishShare + work.take;
   return work.op === "migrateJobs" ? sliceLimits.jobs : 1;
 }
 
