@@ -218,7 +218,12 @@ export class JobOrder {
     let node = this.#changed.get(number);
     if (node !== undefined) return node;
     const { tokens, children, counts, next } = this.#node(number);
-    node = { tokens: [...tokens], children: children && [...children], counts: [...counts], next };
+    node = {
+      tokens: tokens.slice(),
+      children: children?.slice() ?? null,
+      counts: counts.slice(),
+      next,
+    };
     this.#changed.set(number, node);
     return node;
   }

@@ -70,6 +70,10 @@ export class JobOverlay implements Jobs {
     return this.#base.valueOf(job);
   }
 
+  mayHaveSettings(): boolean {
+    return true;
+  }
+
   nextOrdinal(job: Omit<QueuedJob, "ordinal">): number {
     return this.#base.nextOrdinal(job);
   }

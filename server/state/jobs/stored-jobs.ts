@@ -11,7 +11,7 @@ import {
   type TokenParts,
 } from "../commands/job-rows.ts";
 import { prefixRange } from "../commands/key-range.ts";
-import { ScanEffort, type RowReader } from "../rows/rows.ts";
+import { firstKeysIn, ScanEffort, type RowReader } from "../rows/rows.ts";
 import { isMigrating, jobInKeys } from "./job-migration.ts";
 import { JobOrder, type TokenRange } from "./job-order.ts";
 import {
@@ -34,6 +34,8 @@ export interface JobReader {
   /** The first `count` tokens of a range. */
   first(queue: string, range: TokenRange, count: number): string[];
   valueOf(job: Job): Uint8Array;
+  /** False if the queue has neither a pause nor a limit. */
+  mayHaveSettings(queue: string): boolean;
   /**
    * The ordinal that sorts a new job after the other jobs of its millisecond. No counter is stored, so the order also holds after
    * imported jobs.
@@ -111,6 +113,11 @@ export class StoredJobs implements JobReader {
 
   valueOf({ queue, id, value }: Job): Uint8Array {
     return value ?? must(this.#rows.get(largeValueKeyOf(queue, id)), "a job has a value").value;
+  }
+
+  /** The table remembers empty ranges, so one scan costs less than a search for each setting. */
+  mayHaveSettings(queue: string): boolean {
+    return firstKeysIn(this.#rows, prefixRange(dueKey(queue, "_")), 1).length > 0;
   }
 
   nextOrdinal({ queue, lane, dueMs, id }: Omit<QueuedJob, "ordinal">): number {
