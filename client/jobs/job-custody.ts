@@ -12,7 +12,7 @@
  * That needs no deadline: leases pause while the cluster is down, and the token makes a late try harmless.
  */
 
-import { Lease } from "../locks/lease.ts";
+import { Lease, renewNow } from "../locks/lease.ts";
 import { LastCommit } from "./last-commit.ts";
 import { jsonPost } from "../requests/request-parts.ts";
 import { CallEffect } from "../values/call-effect.ts";
@@ -129,6 +129,15 @@ export class JobCustody {
   /** Whether the program may have cut its work short, because it has `job.signal` and that has aborted. */
   get hasShownAbort(): boolean {
     return this.#shownSignal?.aborted === true;
+  }
+
+  get token(): string {
+    return this.#token.text;
+  }
+
+  /** Finds out whether the job is lost. */
+  renewNow(): void {
+    this.#lease[renewNow]();
   }
 
   get isOver(): boolean {

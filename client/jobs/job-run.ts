@@ -142,6 +142,10 @@ export class JobRun implements HandlerRun {
     this.#options.onError(error, this.#job);
   }
 
+  get custody(): JobCustody {
+    return this.#custody;
+  }
+
   get isOver(): boolean {
     return this.#custody.isOver;
   }

@@ -28,6 +28,9 @@ export interface LeaseOptions {
   readonly closing: AbortSignal;
 }
 
+/** The method that renews a lease before its time. It is no part of the public type. */
+export const renewNow: unique symbol = Symbol("renewNow");
+
 /** Without a reason, the runtime would make an error with a stack for each released lock. */
 const ended = "the lease has ended";
 
@@ -86,6 +89,10 @@ export class Lease {
     await this.end().catch((error: unknown) => {
       if (!KvError.is(error)) throw error;
     });
+  }
+
+  [renewNow](): void {
+    if (!this.#isEnded && this.#renewal === null) void this.#renew();
   }
 
   readonly #close = (): void => this.#lose("the client was closed");

@@ -148,7 +148,7 @@ export const checkedMethods = {
     ...call,
   ]),
   "jobs.take": writes(waiting),
-  "jobs.cancel": writes([...call, "running", "finished"]),
+  "jobs.cancel": writes([...call, "running", "finished", "children"]),
   "jobs.retryFailed": guarded(writes([...call, "id"]), { id: [] }),
   "jobs.delete": writes(call),
   "jobs.pause": writes(call),

@@ -6,7 +6,7 @@
  * | `step` | `job.step` | `value`: the result as JSON, unless it is undefined |
  * | `sleep`, `wait` | the start of `job.sleep` or `job.waitFor` | `untilMs` |
  * | `signal` | the end of a `wait` | `value` as JSON, or the `problem` `timeout` |
- * | `children` | `count` added children, from the position `at` on | `total`, `link` |
+ * | `children` | `count` added children, from the position `at` on | `total`, `link`, `queue`, `ids` |
  * | `child` | the end of the child at the position `at` | its result, or a `problem` and an `error` |
  * | `try` | a failed attempt of a step | `error`, and `untilMs` of the pause, or the last error as `value` |
  * | `end` | the handler has got the end of a sleep, a wait or children | |
@@ -63,6 +63,9 @@ export interface StepRecord extends StepPlace {
   readonly total?: number | undefined;
   /** The hash of the secret that the children have. */
   readonly link?: string | undefined;
+  /** The queue and the ids of the children. Missing if a node of 1.4.0 has added them. */
+  readonly queue?: string | undefined;
+  readonly ids?: string[] | undefined;
 }
 
 export const stepNameBytesMax = 256;
@@ -70,6 +73,8 @@ export const stepValueBytesMax: number = 256 << 10;
 /** The limit for all records of a job. */
 export const stepsBytesMax: number = 1 << 20;
 export const childrenMax = 1_000;
+/** One `GET QUEUE/lost` names at most this number of tokens, so that its URL stays below 8 KiB. */
+export const watchedTokensMax = 64;
 /** A suspended job shows at most this number of names. */
 export const waitNamesMax = 8;
 

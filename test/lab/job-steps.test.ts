@@ -477,7 +477,7 @@ story("an orphan reaches no later job with the id of its parent", async (lab) =>
   const [parents, parts] = [lab.kv.jobs("q"), lab.kv.jobs("parts")];
   const worker = startWorker(parents, (job) => job.children("pack", parts, [job.text()]));
   for (const text of ["old", "new"]) {
-    await parents.cancel("j");
+    await parents.cancel("j", { children: false });
     await parents.add(text, kept);
     await waits(lab, "pack");
   }

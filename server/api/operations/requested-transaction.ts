@@ -24,7 +24,7 @@ import {
   type TransactionWith,
 } from "../../store/format/transaction-json.ts";
 import type { NewJob } from "../../store/jobs.ts";
-import { firstTokenOf, putJobInOrder, storableJob, type JobIds } from "./new-jobs.ts";
+import { firstTokenOf, idOfJob, putJobInOrder, storableJob, type JobIds } from "./new-jobs.ts";
 import { objectValues } from "./input.ts";
 import { newJobFields, newJobOf } from "./job-fields.ts";
 import { appendStepOf, stepFields, stepProblem, type RequestedStep } from "./step-fields.ts";
@@ -102,6 +102,8 @@ function checkStep(fields: Fields, { then, otherwise }: RequestedTransaction): v
     fields.fail("then", `adds ${children.length} children; add 1 to ${total - at}`);
   if (children.some((each) => each.options?.id !== undefined || each.keysIfFailed.length > 0))
     fields.fail("then", "has a child with `id` or `keysIfFailed`; leave them out");
+  if (children.some(({ queue }) => queue !== children[0]?.queue))
+    fields.fail("then", "adds children to several queues; use one transaction for each queue");
 }
 
 function readFinish(fields: Fields, queue: string): FinishJobOperation {
@@ -146,7 +148,13 @@ export function withPutsOfJobs(
   const step = transaction.then.find(isStep);
   const children = step?.step.kind === "children" ? transaction.then.filter(isAddition) : [];
   const link = children.length > 0 ? newLink() : undefined;
-  const ofChildren = link !== undefined && { count: children.length, link: hashOfLink(link) };
+  const tokens = new Map(children.map((child) => [child, firstTokenOf(child, nowMs, ids)]));
+  const ofChildren = link !== undefined && {
+    count: children.length,
+    link: hashOfLink(link),
+    queue: children[0]?.queue,
+    ids: Array.from(tokens.values(), (token) => idOfJob(token)),
+  };
   const withParent = (job: JobAddition): NewJob => {
     if (step === undefined || link === undefined) return job;
     const at = (step.step.at ?? 0) + children.indexOf(job);
@@ -158,7 +166,7 @@ export function withPutsOfJobs(
       if (each.op === "putStep") return appendStepOf(each, { storedMs: wallMs, ...ofChildren });
       if (each.op !== "addJob") return each;
       const job = storableJob(withParent(each), hasJobRecords);
-      return putJobInOrder(each.queue, firstTokenOf(each, nowMs, ids), job);
+      return putJobInOrder(each.queue, tokens.get(each) ?? firstTokenOf(each, nowMs, ids), job);
     });
   return { ...transaction, then: side(transaction.then), otherwise: side(transaction.otherwise) };
 }

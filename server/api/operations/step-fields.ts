@@ -146,7 +146,7 @@ export function valueProblem(json: string | undefined, field: string): Failure |
 /** `more` has the fields that the node adds. */
 export function appendStepOf(
   { queue, token, step }: RequestedStep,
-  more: Pick<StepRecord, "storedMs" | "count" | "link">,
+  more: Pick<StepRecord, "storedMs" | "count" | "link" | "queue" | "ids">,
 ): AppendStepOperation {
   const problem = step.kind === "signal" ? "timeout" : undefined;
   const line = lineOf({ ...step, at: step.at ?? 0, problem, ...more });

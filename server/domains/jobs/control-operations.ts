@@ -49,6 +49,10 @@ export const cancelJobOperation = operation({
       booleanField,
       "Also frees the id of a finished job, and deletes its result.",
     ),
+    children: optionalField(
+      booleanField,
+      "With `false`, the children of the job continue. Default: its unfinished children are cancelled, and so are theirs.",
+    ),
   },
   answer: writtenKind(
     "`cancelled` is false if the id is unknown, or if the job needs `running` or `finished`.",
@@ -66,10 +70,13 @@ export const cancelJobOperation = operation({
     name: "job cancel",
     help: "Delete a job that is due, delayed or failed",
     example: "job cancel mail welcome-7",
+    fields: { keepChildren: v.optional(booleanField) },
+    derived: ({ keepChildren }) => (keepChildren === true ? { children: false } : {}),
     words: ["queue", "id"],
     flags: {
       running: "also cancel a job that a worker has",
       finished: "also free the id of a finished job, and delete its result",
+      keepChildren: "let the children of the job continue",
     },
     reply: (answer) =>
       answer.cancelled

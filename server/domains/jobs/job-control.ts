@@ -18,11 +18,13 @@ import {
   type TransactionOperation,
   type TransactionOperationResult,
 } from "../../state/commands/transaction.ts";
+import { isHalted } from "../../state/jobs/halted-parents.ts";
 import { limitKey, pausedKey, usedKey, type RateLimit } from "../../state/jobs/job-gate.ts";
 import { jobStateIn } from "../../state/jobs/job-state.ts";
-import { notApplied, type Failure, type Result } from "../../store/failure.ts";
+import { notApplied, partlyApplied, type Failure, type Result } from "../../store/failure.ts";
 import { recentClocks } from "../../store/job-surroundings.ts";
 import type { JobWrite } from "../../store/jobs.ts";
+import { cancelChildren, cancelHalted, openChildren } from "./child-cancelling.ts";
 import { infoOf, stateInQueue, type JobInfo } from "./job-info.ts";
 import type { StoredJob } from "./job-lookup.ts";
 import { cancellationOf, forgettingOf, hasToken, remove, withdrawalOf } from "./job-moves.ts";
@@ -37,7 +39,7 @@ const together = (parts: readonly TransactionCommand[]): TransactionCommand => (
   op: "transaction",
   conditions: parts.flatMap(({ conditions }) => conditions),
   then: parts.flatMap(({ then }) => then),
-  otherwise: [],
+  otherwise: parts.flatMap(({ otherwise }) => otherwise),
 });
 
 /**
@@ -71,10 +73,57 @@ interface Cancelling {
   readonly running?: boolean | undefined;
   /** Also deletes the record and the result of a job that has ended. */
   readonly finished?: boolean | undefined;
+  /** With false, the children of the job continue. */
+  readonly children?: boolean | undefined;
 }
 
 interface CancelledJob extends Pick<JobInfo, "state"> {
   readonly uniqueId: string;
+}
+
+const unfinishedText = "some children may be cancelled; cancel the job again";
+
+const hasSteps = ({ state }: StoredJob): boolean =>
+  jobStateIn(state.value).clearedLeases !== undefined;
+
+const halting = (part: TransactionCommand, queue: string, haltMs: number): TransactionCommand => ({
+  ...part,
+  then: part.then.map((each) =>
+    each.op === "cancelJob" && each.queue === queue ? { ...each, haltMs } : each,
+  ),
+});
+
+/**
+ * Cancels the children of a failed job, which needs no halt. For the other jobs, it returns a part that changes nothing, but
+ * needs the right on the queues of their children. So a request without that right halts no job.
+ */
+async function beforeParents(
+  access: QueueAccess,
+  jobs: readonly StoredJob[],
+): Promise<TransactionCommand[] | Failure> {
+  const queues = new Set<string>();
+  for (const job of jobs.filter(hasSteps)) {
+    if (job.place === "done") continue;
+    const parts = await openChildren(access, job.token);
+    if ("ok" in parts) return notApplied(parts);
+    for (const { queue } of parts) queues.add(queue);
+    const failure = job.place === "failed" ? await cancelChildren(access, job.token) : null;
+    if (failure !== null) return partlyApplied(failure, unfinishedText);
+  }
+  const otherwise = [...queues].slice(0, operationsMax).map((queue) => remove(dueKey(queue, "")));
+  return queues.size === 0 ? [] : [{ op: "transaction", conditions: [], then: [], otherwise }];
+}
+
+/** The lookup is repeated, because a retry gets the result of its first try, and must leave a later job with the id alone. */
+async function cancelHaltedJobs(access: QueueAccess, id: string): Promise<Failure | null> {
+  const jobs = await findJobsToCancel(access, id);
+  if ("ok" in jobs) return jobs;
+  for (const job of jobs) {
+    if (job.place !== "queue" || !isHalted(jobStateIn(job.state.value))) continue;
+    const failure = await cancelHalted(access, job.token);
+    if (failure !== null) return failure;
+  }
+  return null;
 }
 
 export async function cancelJob(
@@ -93,6 +142,9 @@ export async function cancelJob(
       ? asked.finished === true
       : asked.running === true || unheld(job, clocks) !== null,
   );
+  const withChildren = asked.children !== false && access.node.replica.hasJobRecords;
+  const rights = withChildren ? await beforeParents(access, chosen) : [];
+  if ("ok" in rights) return rights;
   const parts = chosen.map((job) => {
     if (job.place === "done") return forgettingOf(job);
     if (asked.running === true) return cancellationOf(queue, job.token);
@@ -106,8 +158,12 @@ export async function cancelJob(
     named.length === 0
       ? null
       : await access.node.replica.list({ prefix: pausedKey(queue), limit: 1, ...local });
-  const done = await runAll(access, parts, once);
+  const sent = withChildren ? parts.map((part) => halting(part, queue, clocks.wallMs)) : parts;
+  const done = await runAll(access, [...sent, ...rights], once);
   if (!done.ok) return done;
+  const mayBeHalted = withChildren && (asked.running === true || chosen.some(hasSteps));
+  const failure = mayBeHalted ? await cancelHaltedJobs(access, asked.id) : null;
+  if (failure !== null) return partlyApplied(failure, unfinishedText);
   const deletes = done.results.filter((each) => each.op === "delete");
   const cancelled = deletes.some(({ deleted }) => deleted > 0);
   // If a worker has taken a job of a group meanwhile, the other jobs are cancelled without it.

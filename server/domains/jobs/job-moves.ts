@@ -36,9 +36,13 @@ export const withdrawalOf = (queue: string, token: string): TransactionCommand =
     token,
   });
 
+/** The token with which `cancelJob` finds the job wherever it has moved. */
+export const lastingToken = (known: string): string =>
+  isInJobGroupLane(known) ? tokenAt(known, 0) : known;
+
 /** Deletes a job whatever its worker does meanwhile, unless the worker finishes it. */
 export function cancellationOf(queue: string, known: string): TransactionCommand {
-  const token = isInJobGroupLane(known) ? tokenAt(known, 0) : known;
+  const token = lastingToken(known);
   const queues = [queue, failedQueue(queue)];
   const then = queues.map((each) => ({ op: "cancelJob", queue: each, token }) as const);
   return { op: "transaction", conditions: [], then, otherwise: [] };

@@ -37,6 +37,7 @@ import { jobsOf } from "./job-queues.ts";
 import { lookupCommands } from "./lookup-commands.ts";
 import { lookupOperations } from "./lookup-operations.ts";
 import { accessTo } from "./queue-access.ts";
+import { getLostTokens } from "./lost-tokens.ts";
 import { deleteQueue, deleteQueueCommand } from "./queue-deletion.ts";
 import { countsOf } from "./queue-survey.ts";
 import { scheduleOperations, schedulesCommand } from "./schedule-operations.ts";
@@ -198,7 +199,7 @@ const otherPaths = (action: string): PathPrefix => ({
     ok: false,
     code: "not_found",
     detail:
-      "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/add, QUEUE/next, QUEUE/back, QUEUE/job, QUEUE/list, QUEUE/status, QUEUE/retry, QUEUE/delete, QUEUE/pause, QUEUE/resume, QUEUE/limit, QUEUE/concurrency, QUEUE/schedule, QUEUE/schedules, QUEUE/steps, QUEUE/signal, QUEUE/TOKEN, QUEUE/TOKEN/renew, QUEUE/TOKEN/suspend or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
+      "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/add, QUEUE/next, QUEUE/back, QUEUE/job, QUEUE/list, QUEUE/status, QUEUE/retry, QUEUE/delete, QUEUE/pause, QUEUE/resume, QUEUE/limit, QUEUE/concurrency, QUEUE/schedule, QUEUE/schedules, QUEUE/steps, QUEUE/signal, QUEUE/lost, QUEUE/TOKEN, QUEUE/TOKEN/renew, QUEUE/TOKEN/suspend or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
   },
 });
 
@@ -244,7 +245,7 @@ export const jobDeclarations: readonly Declaration[] = [
   ...lookupCommands,
   stepsCommand,
   signalCommand,
-  ...[getSteps, signalJob, deleteQueue].map(onShardOfQueue),
+  ...[getSteps, signalJob, getLostTokens, deleteQueue].map(onShardOfQueue),
   ...[countJobs, ...lookupOperations, ...controlOperations, ...scheduleOperations].map(
     onShardOfQueue,
   ),

@@ -125,6 +125,8 @@ const stepRecord = namedObject("StepRecord", {
   count: optionalField(natural, "The number of children that this record has added."),
   total: optionalField(natural, "The number of all children with this name."),
   link: v.optional(v.string()),
+  queue: optionalField(v.string(), "The queue of the children that this record has added."),
+  ids: optionalField(v.array(v.string()), "The ids of the children that this record has added."),
   holdMs: optionalField(natural, "How long a replay waits here for the call."),
   nth: v.optional(natural),
   order: v.optional(v.picklist(stepOrders)),
@@ -133,7 +135,7 @@ const stepRecord = namedObject("StepRecord", {
 /** A page is an ordinary key, so a program may have written anything there. */
 const isRecord = (record: StepRecord | null): record is StepRecord => v.is(stepRecord, record);
 
-const recordsIn = (lines: readonly Uint8Array[]): StepRecord[] =>
+export const recordsIn = (lines: readonly Uint8Array[]): StepRecord[] =>
   lines.map(recordIn).filter(isRecord);
 
 const jobSteps = namedObject("JobSteps", {

@@ -76,6 +76,7 @@ const operationCodes = [
   "migrateJobs",
   "moveJob",
   "keepJobHistory",
+  "cancelOrHaltJob",
 ] as const;
 
 // ------------------------------------------------------------------ writing
@@ -126,12 +127,14 @@ function operationBytes(operation: TransactionOperation): number {
 
 /** Maximum bytes of an encoded `JobPlacing`. */
 const placingBytes = 10;
+const countBytesMax = 9;
 
 function jobOperationBytes(operation: Extract<TransactionOperation, { queue: string }>): number {
   const bytes = operation.queue.length * bytesPerUnit;
   if (operation.op === "nextJobs") return bytes + jobTokensBytes(operation.finish);
   const named = bytes + jobTokensBytes([operation.token]);
-  if (operation.op === "cancelJob") return named;
+  if (operation.op === "cancelJob")
+    return named + (operation.haltMs === undefined ? 0 : countBytesMax);
   if (operation.op === "moveJob") return named + moveBytes(operation.move);
   if (operation.op === "appendStep") return named + operation.line.byteLength;
   if (operation.op === "putJob") return named + operation.state.byteLength + placingBytes;
@@ -247,6 +250,7 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
     }
     case "cancelJob":
       writer.text(operation.queue).text(operation.token);
+      if (operation.haltMs !== undefined) writer.count(operation.haltMs);
       return;
     case "finishJob": {
       const { queue, token, result } = operation;
@@ -284,6 +288,7 @@ function codeNameOf(operation: TransactionOperation): (typeof operationCodes)[nu
     return operation.expiresAtMs === undefined ? "touchWithNone" : "touchWithDate";
   if (op === "nextJobs" && operation.wallMs !== undefined) return "nextJobsAt";
   if (op === "putJob" && operation.placing !== undefined) return "putJobInOrder";
+  if (op === "cancelJob" && operation.haltMs !== undefined) return "cancelOrHaltJob";
   return op;
 }
 
@@ -493,6 +498,10 @@ function readOperation(reader: Reader): TransactionOperation | null {
     }
     case "cancelJob":
       return { op, queue: readKey(reader), token: readJobToken(reader) };
+    case "cancelOrHaltJob": {
+      const [queue, token] = [readKey(reader), readJobToken(reader)];
+      return { op: "cancelJob", queue, token, haltMs: reader.count(neverMs) };
+    }
     case "finishJob": {
       const [queue, token] = [readKey(reader), readJobToken(reader)];
       return { op, queue, token, result: reader.boolean() ? readContent(reader) : null };

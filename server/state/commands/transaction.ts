@@ -107,6 +107,8 @@ export interface CancelJobOperation {
   readonly op: "cancelJob";
   readonly queue: string;
   readonly token: string;
+  /** The time of day. With it, a job with children is halted instead (`jobs/halted-parents.ts`). It needs the feature `job-records`. */
+  readonly haltMs?: number;
 }
 
 /** `jobs/job-moves.ts` explains each kind. The position of a kind is its code, so a new one comes last. */

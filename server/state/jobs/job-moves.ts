@@ -6,7 +6,7 @@
  * | `putJob` | nothing, if its id is free | due, delayed, or the lane of its group |
  * | `nextJobs` | due | taken. It first finishes other jobs |
  * | `finishJob` | taken | gone. Its id and its result may be kept |
- * | `cancelJob` | any place | gone |
+ * | `cancelJob` | any place | gone, or halted (`halted-parents.ts`) |
  * | `moveJob`: `renew` | taken | taken, with a new lease |
  * | `back` | taken | due after a pause. Without a try left, as `fail` |
  * | `untried` | taken | due first, or after a delay, with its attempt |
@@ -61,6 +61,7 @@ import {
 import type { Rows } from "../rows/rows.ts";
 import { defer } from "./debounced-jobs.ts";
 import { chooseJobs, dueTokensOf } from "./due-jobs.ts";
+import { haltedJob } from "./halted-parents.ts";
 import { laneOfJobGroup, rejoin, tokenAfterRelease } from "./job-groups.ts";
 import { jobAt, movedJob, newJob, refilledJob, type Job, type QueuedJob } from "./job-record.ts";
 import {
@@ -187,12 +188,17 @@ function finishJob(
 }
 
 /** Returns false if the queue does not have the job. With a token in the lane of a group, it also returns false once the job was taken. */
-function cancelJob({ rows }: JobScope, { queue, token }: CancelJobOperation): boolean {
+function cancelJob(
+  { rows, revision }: JobScope,
+  { queue, token, haltMs }: CancelJobOperation,
+): boolean {
   const jobs = jobsIn(rows);
   const moved = isInJobGroupLane(token) ? null : jobs.find(queue, partsOfToken(token)?.id ?? "");
   const job = moved ?? jobWithToken(rows, queue, token);
-  if (job !== null) jobs.change(job, null);
-  return job !== null;
+  if (job === null) return false;
+  const halts = haltMs !== undefined && new StepPages(rows, queue, job.id).namesChildren;
+  jobs.change(job, halts ? haltedJob(job, haltMs, revision) : null);
+  return true;
 }
 
 /**

@@ -87,6 +87,10 @@ export class StepPages {
     return this.#pages.reduce((sum, { length }) => sum + length, 0);
   }
 
+  get namesChildren(): boolean {
+    return this.#pages.some((page) => page.includes(',"ids":['));
+  }
+
   get lineCount(): number {
     let count = 0;
     for (const page of this.#pages)

@@ -121,6 +121,7 @@ const ofShardOne: Record<string, readonly [request: string, body?: Body]> = {
   jobs: [`GET ${queue}`],
   getJob: [`GET ${queue}/job?id=a`],
   getJobSteps: [`GET ${queue}/steps?id=a`],
+  getLostTokens: [`GET ${queue}/lost?tokens=${job}`],
   signalJob: [`POST ${queue}/signal`, { id: "a", name: "go" }],
   suspendJob: [`POST ${queue}/${job}/suspend`, { wakeAt: 1 }],
   listJobs: [`GET ${queue}/list?state=failed`],

@@ -81,6 +81,7 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   suspendJob: { right: writes, body: { wakeAt: 1 } },
   signalJob: { right: writes, body: { id: "a", name: "go" } },
   getJobSteps: { right: reads, query: "?id=a" },
+  getLostTokens: { right: reads, query: "?tokens=00000000000001-a" },
   getJob: { right: reads, query: "?id=a" },
   listJobs: { right: reads, query: "?state=due" },
   queueStatus: { right: reads },
