@@ -9,6 +9,7 @@ import {
 } from "../requests/new-job.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { badArgument, KvError } from "../values/error.ts";
+import { shardHash } from "../wire/shard-key.ts";
 import { childrenMax, stepValueBytesMax, type StepRecord } from "../wire/step-records.ts";
 import type { JobCodecs } from "./job-codecs.ts";
 import { queueOfPath, type HeldJob } from "./job-port.ts";
@@ -28,8 +29,7 @@ export interface ChildQueue {
 /** The private parts of each queue. They are no member of it, because programs map over the names of its type. */
 export const childQueues: WeakMap<object, ChildQueue> = new WeakMap();
 
-export interface ChildrenCall {
-  readonly name: string;
+interface ChildrenCall {
   readonly queue: ChildQueue;
   readonly values: readonly unknown[];
   readonly options: ChildOptions;
@@ -39,11 +39,7 @@ export interface ChildrenCall {
 const partJobsMax = 60;
 const partUnitsMax = 1 << 20;
 
-/** Throws `bad_request` if a value or an option is invalid. */
-export function newChildren(
-  { queue, values, options }: ChildrenCall,
-  parent: HeldJob,
-): NewJobJson[] {
+function newJobs({ queue, values, options }: ChildrenCall, parent: HeldJob): NewJobJson[] {
   const own = ownOptions.find((name) => (options as AddOptions | null)?.[name] !== undefined);
   if (own !== undefined) {
     const detail = `a child takes no \`${own}\`, because only its parent adds it and gets its end; leave it out`;
@@ -67,38 +63,61 @@ function partOf(jobs: readonly NewJobJson[], at: number): NewJobJson[] {
     .filter((job, nth) => (units += JSON.stringify(job).length) <= partUnitsMax || nth === 0);
 }
 
-interface NewChildren {
+export interface NewChildren {
   readonly queue: ChildQueue;
   readonly jobs: readonly NewJobJson[];
+  /** Of the values. Undefined if the codec gives other bytes each time, as encryption does. */
+  readonly hash: number | undefined;
 }
 
-/** Resolves to the number of children. An earlier run may have added all of them, or the first ones. */
-async function addChildren(
-  steps: JobSteps,
-  call: Call,
-  { queue, jobs }: NewChildren,
-): Promise<number> {
-  const [{ history }, { name }] = [steps, call];
-  const total = history.get({ kind: "children", name, at: 0 })?.total ?? jobs.length;
-  const others = history.all().filter((each) => each.kind === "children" && each.name !== name);
-  if (
-    others.reduce((sum, each) => sum + (each.at === 0 ? (each.total ?? 0) : 0), total) > childrenMax
-  )
+const hashOf = (jobs: readonly NewJobJson[]): number =>
+  jobs.reduce(
+    (hash, job) => shardHash(JSON.stringify([hash, job["value"], job["valueBase64"]])),
+    0,
+  );
+
+/** Throws `bad_request` if a value or an option is invalid. */
+export function newChildren(call: ChildrenCall, parent: HeldJob): NewChildren {
+  const jobs = newJobs(call, parent);
+  const again = newJobs({ ...call, values: call.values.slice(0, 1) }, parent);
+  const isStable = hashOf(again) === hashOf(jobs.slice(0, 1));
+  return { queue: call.queue, jobs, hash: isStable ? hashOf(jobs) : undefined };
+}
+
+/** Null unless an earlier run has given the call other values. The results would then belong to other positions. */
+function changeOf(
+  { history }: JobSteps,
+  name: string,
+  { jobs, hash }: NewChildren,
+): KvError | null {
+  const first = history.get({ kind: "children", name, at: 0 });
+  const total = first?.total ?? (history.endOf(name) ? 0 : jobs.length);
+  if (total === jobs.length && (hash === undefined || (first?.hash ?? hash) === hash)) return null;
+  const detail = `the children ${JSON.stringify(name)} had other values in an earlier run (${total} then, ${jobs.length} now); compute their values in a step`;
+  return new KvError("conflict", detail);
+}
+
+/** An earlier run may have added all children, or the first ones. */
+async function addChildren(steps: JobSteps, call: Call, children: NewChildren): Promise<void> {
+  const [{ history, childCounts }, { name }] = [steps, call];
+  const { queue, jobs, hash } = children;
+  const total = jobs.length;
+  const change = changeOf(steps, name, children);
+  if (change !== null) return steps.fail(change);
+  for (const each of history.all())
+    if (each.kind === "children") childCounts.set(each.name, each.total ?? 0);
+  childCounts.set(name, total);
+  if ([...childCounts.values()].reduce((sum, count) => sum + count) > childrenMax)
     return steps.fail(tooManyChildren());
   const add = (at: number): Promise<StepRecord> => {
-    if (total !== jobs.length) {
-      const detail = `the children ${JSON.stringify(name)} were ${total} in an earlier run, and are ${jobs.length} now; compute their values in a step`;
-      return steps.fail(new KvError("conflict", detail));
-    }
     const part = partOf(jobs, at);
     const txn = steps.custody.port.txn();
     txn.and(queue.txn().do(...part.map((job) => operationOfJob(queue.name, job))));
-    const record = { ...steps.fieldsOf(call, false), at, count: part.length, total };
+    const record = { ...steps.fieldsOf(call, false), at, count: part.length, total, hash };
     return obstacleOfWait(steps, call) ?? steps.write({ kind: "children", ...record }, txn);
   };
   for (let at = 0; at < total;)
     at += (history.get({ kind: "children", name, at }) ?? (await add(at))).count ?? total;
-  return total;
 }
 
 const tooManyChildren = (): KvError =>
@@ -114,24 +133,37 @@ export async function awaitChildren(
   children: NewChildren,
 ): Promise<void> {
   const [{ history }, { name }] = [steps, call];
-  const total = await addChildren(steps, call, children);
-  const missing = (): number => total - history.endedChildren(name).count;
+  await addChildren(steps, call, children);
+  const missing = (): number => children.jobs.length - history.endedChildren(name).count;
   const endedMs = () => (missing() > 0 ? undefined : history.endedChildren(name).ms);
   const isOld = history.get({ kind: "children", name, at: 0 })?.holdMs === undefined;
   await steps.wait(call, { untilMs: Infinity, missing, endedMs, isOld });
   await endWait(steps, call);
 }
 
+/** A child that has finished is never `rejected`, because its parent might undo or repeat its work. The parent fails instead. */
 export function resultsOfChildren(
-  { history }: JobSteps,
-  { name, queue }: ChildrenCall,
+  steps: JobSteps,
+  name: string,
+  children: NewChildren,
 ): PromiseSettledResult<unknown>[] {
-  return Array.from({ length: history.endedChildren(name).count }, (_, at) => {
+  const { history, store } = steps;
+  const fail = (error: unknown): never => {
+    void steps.fail(error);
+    throw error;
+  };
+  const change = changeOf(steps, name, children);
+  if (change !== null) return fail(change);
+  // A run of 1.4.0 may have continued after such a rejection.
+  const isOld =
+    !store.isOrdered || history.get({ kind: "children", name, at: 0 })?.holdMs === undefined;
+  return children.jobs.map((_, at) => {
     const end = history.get({ kind: "child", name, at }) as StepRecord;
     try {
-      return { status: "fulfilled", value: resultOf(end, queue.codecs) };
+      return { status: "fulfilled", value: resultOf(end, children.queue.codecs) };
     } catch (reason) {
-      return { status: "rejected", reason };
+      const isUnfinished = ["failed", "lost", "cancelled"].includes(end.problem ?? "");
+      return isUnfinished || isOld ? { status: "rejected", reason } : fail(reason);
     }
   });
 }
@@ -146,7 +178,7 @@ function resultOf(end: StepRecord, codecs: JobCodecs): unknown {
       `${child} has finished, but its worker has not stored its result`,
     );
   if (end.problem === "too_large") {
-    const detail = `the result of ${child} has more than ${stepValueBytesMax} bytes, or does not fit beside the other steps; store it in a key`;
+    const detail = `${child} has finished, but its result has more than ${stepValueBytesMax} bytes, or does not fit beside the other steps; store it in a key`;
     throw new KvError("too_large", detail);
   }
   if (end.problem !== undefined) {

@@ -236,7 +236,7 @@ export class JobRun implements HandlerRun {
         return this.#endAfter(interruption.error, { retry: false });
       case "noSpace":
         this.#reportLost(interruption.error, notContinued);
-        return this.#storeRejection("a step was rejected", interruption.error);
+        return this.#storeRejection("a step was rejected", interruption.error, { tried: false });
       case "lost":
         this.#reportLost(interruption.error, notContinued);
         return custody.drop();
@@ -378,13 +378,13 @@ export class JobRun implements HandlerRun {
   }
 
   /** The job waits as long as a lease lasts, because short pauses would use up its attempts before there is space again. */
-  async #storeRejection(what: string, { message }: KvError): Promise<void> {
+  async #storeRejection(what: string, { message }: KvError, terms: object = {}): Promise<void> {
     const custody = this.#custody;
     const reason = reasonOf(`${what}: ${message}`);
     // If this fails too, the job returns after its lease, which `onLost` has reported.
-    await this.#end(givingBack(custody, { delay: `${custody.held.ttlMs}ms`, ...reason })).catch(
-      () => {},
-    );
+    await this.#end(
+      givingBack(custody, { delay: `${custody.held.ttlMs}ms`, ...reason, ...terms }),
+    ).catch(() => {});
   }
 
   /** Whether the handler has only obeyed `job.signal` of a cancelled job. */

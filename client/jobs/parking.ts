@@ -12,8 +12,9 @@ import type { HeldJob, JobPort } from "./job-port.ts";
 const delayMsMin = 2_000;
 
 /** Null if the job has lost no lease. */
-export function attemptKindOf({ lostLeases = 0, attemptsLeft }: HeldJob): AttemptKind | null {
-  if (lostLeases === 0) return null;
+export function attemptKindOf(job: HeldJob): AttemptKind | null {
+  const { lostLeases = 0, attemptsLeft, hasClearedLeases } = job;
+  if (lostLeases === 0) return hasClearedLeases === true ? "spare" : null;
   if (attemptsLeft !== 0) return "spare";
   return lostLeases > 1 ? "alone" : "shared";
 }

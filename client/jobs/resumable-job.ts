@@ -193,6 +193,7 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
   /**
    * Adds one job for each value to `queue`, exactly once, and waits as `sleep` does until all have finished, failed or been
    * cancelled. Resolves as `Promise.allSettled` does, in the order of `values`. A job has at most 1,000 children.
+   * The job fails if a later run gives other values, or if the result of a finished child is lost, too large or undecodable.
    */
   children<Value, Result, Given>(
     name: string,
@@ -210,12 +211,11 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
         );
       if (!Array.isArray(values))
         throw badArgument("`values` is an array with the value of each child", "values");
-      const asked = { name, queue: target, values, options };
-      const children = { queue: target, jobs: newChildren(asked, held) };
+      const children = newChildren({ queue: target, values, options }, held);
       return {
         kind: "children",
         perform: (call) => awaitChildren(steps, call, children),
-        result: () => resultsOfChildren(steps, asked) as never,
+        result: () => resultsOfChildren(steps, name, children) as never,
       };
     });
   }

@@ -6,7 +6,7 @@
  * | `step` | `job.step` | `value`: the result as JSON, unless it is undefined |
  * | `sleep`, `wait` | the start of `job.sleep` or `job.waitFor` | `untilMs` |
  * | `signal` | the end of a `wait` | `value` as JSON, or the `problem` `timeout` |
- * | `children` | `count` added children, from the position `at` on | `total`, `link`, `queue`, `ids` |
+ * | `children` | `count` added children, from the position `at` on | `total`, `link`, `queue`, `ids`, `hash` |
  * | `child` | the end of the child at the position `at` | its result, or a `problem` and an `error` |
  * | `try` | a failed attempt of a step | `error`, and `untilMs` of the pause, or the last error as `value` |
  * | `end` | the handler has got the end of a sleep, a wait or children | |
@@ -61,6 +61,8 @@ export interface StepRecord extends StepPlace {
   readonly error?: string | undefined;
   readonly count?: number | undefined;
   readonly total?: number | undefined;
+  /** The worker's hash of the values of all children with this name. */
+  readonly hash?: number | undefined;
   /** The hash of the secret that the children have. */
   readonly link?: string | undefined;
   /** The queue and the ids of the children. Missing if a node of 1.4.0 has added them. */
@@ -72,6 +74,8 @@ export const stepNameBytesMax = 256;
 export const stepValueBytesMax: number = 256 << 10;
 /** The limit for all records of a job. */
 export const stepsBytesMax: number = 1 << 20;
+/** The results of children cannot take this space, which a parent has above `stepsBytesMax`. */
+export const parentReserveBytes: number = 64 << 10;
 export const childrenMax = 1_000;
 /** One `GET QUEUE/lost` names at most this number of tokens, so that its URL stays below 8 KiB. */
 export const watchedTokensMax = 64;

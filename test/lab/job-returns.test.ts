@@ -100,7 +100,7 @@ for (const options of [{}, { keepResult: "1m" }]) {
   );
 }
 
-story("a child is rejected if its value after the commit is not stored", async (lab) => {
+story("a parent fails if the value of its child after the commit is not stored", async (lab) => {
   for (const fate of ["invalid", "closed", "hangs"]) {
     const { kv } = relayedClient(lab);
     const parents = lab.kv.jobs("parents");
@@ -113,7 +113,8 @@ story("a child is rejected if its value after the commit is not stored", async (
       return fate === "invalid" ? Number.NaN : 1;
     };
     const child = startWorker(kv.jobs(fate), handler, { ttl: "3s", timeout: "5s" });
-    assert.equal(await added.result({ wait: "20s" }), ["not_found"], fate);
+    const { message } = await rejection(added.result({ wait: "20s" }));
+    assert.match(message, "has finished, but its worker has not stored its result", fate);
     assert.is(await leftOfQueue(lab.kv, fate), 0);
     await Promise.all([parent.stop(), child.stop()]);
   }

@@ -274,7 +274,7 @@ story("a signal before or after each request of the worker wakes the job", async
   let [id, left] = ["", 0];
   const paths = new Set<string>();
   const point = async (path: string) => {
-    if (/\/(?:due|next)\b/.test(path) || left-- !== 0) return;
+    if (/\/(?:due|next|lost)\b/.test(path) || left-- !== 0) return;
     paths.add(/\w+(?=\?|$)/.exec(path)?.[0] ?? "");
     await jobs.signal(id, "go", id);
   };
@@ -455,19 +455,15 @@ story("children end in every way, and their parent runs twice", async (lab) => {
   dying.kv[Symbol.dispose]();
   const worker = startWorker(parts, (job) => {
     if (job.value === 2) throw new Error("torn");
-    return job.value === 3 ? "x".repeat(300_000) : job.value === 4 ? undefined : `#${job.value}`;
+    return `#${job.value}`;
   });
   const ends = (await parents.result("j")) as string[];
-  [
-    /^not_found.* 0 of "pack" was cancelled/,
-    /^refused.*died/,
-    /^refused.*torn/,
-    /^too_large/,
-    /^undecodable/,
-  ].forEach((form, at) => assert.match(ends[at] ?? "", form));
+  [/^not_found.* 0 of "pack" was cancelled/, /^refused.*died/, /^refused.*torn/].forEach(
+    (form, at) => assert.match(ends[at] ?? "", form),
+  );
   assert.equal(
-    ends.slice(5),
-    values.slice(5).map((value) => `#${value}`),
+    ends.slice(3),
+    values.slice(3).map((value) => `#${value}`),
   );
   assert.equal([runs, await pagesIn(lab)], [2, []]);
   await Promise.all([parent.stop(), worker.stop()]);
@@ -688,5 +684,22 @@ story(
     await worker.stop();
   },
 );
+
+story("a job that kills its process after each sleep spares a healthy job", async (lab) => {
+  const jobs = lab.kv.jobs("q");
+  await jobs.add("", { ...kept, id: "healthy" });
+  await jobs.add("", { ...kept, id: "deadly" });
+  const killed = new Set<number>();
+  const workers = supervise(lab, async (job, die) => {
+    if (job.id === "healthy") return lab.sleep("14s").then(() => "done");
+    for (let at = 0; at < 6; at++) {
+      await job.sleep(`rest ${at}`, "2s");
+      await job.step(`item ${at}`, () => (killed.has(at) ? 1 : (killed.add(at), die())));
+    }
+    return "done";
+  });
+  for (const id of ["healthy", "deadly"]) assert.is(await jobs.result(id, { wait: "10m" }), "done");
+  workers.stop();
+});
 
 test.run();

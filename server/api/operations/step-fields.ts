@@ -54,6 +54,10 @@ export const stepFields = {
     countField(1, childrenMax),
     "For `children`: their number in all transactions.",
   ),
+  hash: optionalField(
+    countField(0, 2 ** 32 - 1),
+    "For `children`: a hash of all their values, which a later run compares.",
+  ),
   error: optionalField(
     v.pipe(v.string("a string"), v.maxLength(1_024, "at most 1024 characters")),
     "For `try`: its error as text.",
@@ -89,7 +93,7 @@ const fieldsOfKinds: Readonly<Record<StepValues["kind"], readonly [StepField[], 
   sleep: [["untilMs"], []],
   wait: [["untilMs"], []],
   signal: [[], []],
-  children: [["at", "total"], []],
+  children: [["at", "total"], ["hash"]],
   try: [
     ["at", "holdMs"],
     ["value", "untilMs", "error"],
@@ -114,6 +118,7 @@ export function stepProblem(step: StepValues, prefix: string): Failure | null {
     "untilMs",
     "at",
     "total",
+    "hash",
     "error",
     "holdMs",
     "order",

@@ -224,6 +224,7 @@ const takenJobOf = (
   token,
   attempt: state.attempt,
   lostLeases: state.lostLeases,
+  clearedLeases: state.clearedLeases || undefined,
   isFresh:
     (state.attempt === 1 && !state.lostLeases && state.clearedLeases === undefined) || undefined,
   ordersSteps: hasJobRecords || undefined,

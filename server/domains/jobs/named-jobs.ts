@@ -58,6 +58,16 @@ export async function findNewestJob(access: QueueAccess, id: string): Promise<Fo
   return (await newestBelow(access, [...own, failedPrefix(access.queue, id), ...own])) ?? plain;
 }
 
+/** Whether several jobs with the id wait or run. `newest` is the id in the keys of the job that `findNewestJob` has just found. */
+export async function hasSeveralJobs(
+  access: QueueAccess,
+  id: string,
+  newest: string,
+): Promise<boolean | Failure> {
+  const ids = await idsBelow(access, recordKeyOf(access.queue, stemOf(id)), 2);
+  return "ok" in ids ? ids : ids.length + Number(newest === idInKeys(id)) > 1;
+}
+
 /** If no job with the id has failed, the result may have another job. */
 export async function findFailedJob(access: QueueAccess, id: string): Promise<FoundJob> {
   const plain = await findJob(access, idInKeys(id));

@@ -29,7 +29,13 @@ import {
   recordIn,
 } from "../../state/jobs/step-pages.ts";
 import { failedOperationIn } from "../../store/failure-reason.ts";
-import { badRequest, notApplied, type Failure, type Result } from "../../store/failure.ts";
+import {
+  badRequest,
+  conflict,
+  notApplied,
+  type Failure,
+  type Result,
+} from "../../store/failure.ts";
 import {
   countField,
   documented,
@@ -42,11 +48,11 @@ import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { renderKey } from "../../store/format/terminal-text.ts";
 import { clocksOf } from "../../store/job-surroundings.ts";
 import { lostJob, unknownJob } from "../../store/jobs.ts";
-import { idInKeys } from "../../api/operations/new-jobs.ts";
+import { hashedId, idInKeys } from "../../api/operations/new-jobs.ts";
 import { ofQueue } from "./fields.ts";
 import { contentProperties } from "./job-info.ts";
 import { contentText, dateText } from "./job-text.ts";
-import { findNewestJob } from "./named-jobs.ts";
+import { findNewestJob, hasSeveralJobs } from "./named-jobs.ts";
 import { accessTo, type QueueAccess } from "./queue-access.ts";
 import { valueJsonIn } from "./signal-value.ts";
 import { readPages } from "./stored-steps.ts";
@@ -124,6 +130,7 @@ const stepRecord = namedObject("StepRecord", {
   ),
   count: optionalField(natural, "The number of children that this record has added."),
   total: optionalField(natural, "The number of all children with this name."),
+  hash: optionalField(natural, "A hash of the values of all children with this name."),
   link: v.optional(v.string()),
   queue: optionalField(v.string(), "The queue of the children that this record has added."),
   ids: optionalField(v.array(v.string()), "The ids of the children that this record has added."),
@@ -218,6 +225,11 @@ const unfitValue = badRequest(
   "value",
 );
 
+const ambiguousId = conflict(
+  "several jobs with this id wait or run, because of `idUntil`; give the `uniqueId` of one job as the id, which a list of the jobs shows",
+  "id",
+);
+
 export const signalJob = operation({
   id: "signalJob",
   summary: "Sends a job a signal, which ends its wait of this name, now or later",
@@ -233,23 +245,32 @@ export const signalJob = operation({
     parse: (head, body) => jsonOfBody(head, body, signalJson),
   },
   answer: writtenKind("Whether the signal counts.", signalled),
-  errors: { ...noJob, 413: "The value, or all records of the job, are too large." },
+  errors: {
+    ...noJob,
+    409: "Several jobs with this id wait or run.",
+    413: "The value, or all records of the job, are too large.",
+  },
   async run(_, { queue, id, name }, call) {
     const access = accessTo(queue, call);
     // This read checks the rights, so it comes before the work on the value.
     const own = await unfinishedId(access, id);
     if (own !== null && typeof own !== "string") return notApplied(own);
+    const isAmbiguous = own !== null && (await hasSeveralJobs(access, id, own));
+    if (typeof isAmbiguous !== "boolean") return notApplied(isAmbiguous);
     const value = valueJsonIn(new TextDecoder().decode(call.body));
     if (value === null) return unfitValue;
     const tooLarge = valueProblem(value, "value");
     if (tooLarge !== null) return notApplied(tooLarge);
     // Without a job, the request is still written, because its idempotency key may have a result.
-    const token = jobToken(0, own ?? idInKeys(id));
+    const token = jobToken(0, isAmbiguous ? hashedId("no job") : (own ?? idInKeys(id)));
     const storedMs = clocksOf(access.node).wallMs;
     const line = lineOf({ kind: "signal", name, at: 0, storedMs, value });
     const signal = transactionOf([], { op: "appendStep", queue, token, isSignal: true, line });
     const done = await access.store.transact(signal, call.once);
-    if (!done.ok) return failedOperationIn(done)?.cause ?? done;
+    if (!done.ok) {
+      const failure = failedOperationIn(done)?.cause ?? done;
+      return isAmbiguous && failure.code === unknownJob.code ? ambiguousId : failure;
+    }
     const [result] = done.results;
     return { ok: true, first: result?.op === "put" && result.created, revision: done.revision };
   },

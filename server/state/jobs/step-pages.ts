@@ -98,11 +98,15 @@ export class StepPages {
     return count;
   }
 
-  /** The signals that no wait has ended with. A wait of 1.4.0 has no record of its end. */
-  get unreadSignals(): StepRecord[] {
-    const records = this.#pages.flatMap((page) =>
+  get records(): StepRecord[] {
+    return this.#pages.flatMap((page) =>
       [...linesIn(page)].flatMap((line) => recordIn(line) ?? []),
     );
+  }
+
+  /** The signals that no wait has ended with. A wait of 1.4.0 has no record of its end. */
+  get unreadSignals(): StepRecord[] {
+    const { records } = this;
     const ends = records.filter(
       ({ kind, holdMs }) => kind === "end" || (kind === "wait" && holdMs === undefined),
     );

@@ -3,6 +3,7 @@
 import { Buffer, isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
 import {
+  parentReserveBytes,
   stepsBytesMax,
   stepValueBytesMax,
   type StepRecord,
@@ -88,9 +89,21 @@ function addLine(
   }
   const pages = new StepPages(rows, queue, id);
   if (pages.inPlaceOf(line) !== null || (isSignal && isTooLate(pages, line))) return "stored";
-  if (pages.bytes + line.length > stepsBytesMax) return "full";
+  const excess = pages.bytes + line.length - stepsBytesMax;
+  // Only the feature `job-records` admits a record with `nth`.
+  if (excess > 0 && (nth === null || excess > reserveOf(pages))) return "full";
   pages.append(rows, line, revision);
   return null;
+}
+
+/** The space of a parent above the limit. The short ends of children may have exceeded the limit, so they do not count. */
+function reserveOf(pages: StepPages): number {
+  const ends = pages.records.filter(({ kind }) => kind === "child");
+  const short = ends.filter((end) => (end.value ?? end.valueBase64 ?? end.error) === undefined);
+  return short.reduce(
+    (sum, end) => sum + lineOf(end).length,
+    ends.length > 0 ? parentReserveBytes : 0,
+  );
 }
 
 /** Whether the wait for this signal has timed out. Only a worker stores that timeout, and none may be running. */
