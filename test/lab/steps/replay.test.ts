@@ -65,7 +65,7 @@ story("a plain sequence of steps has one request and one record for each step", 
   const handler = async (job: ResumableJob) => {
     await lab.sleep("1s");
     for (const name of ["a", "b", "c"]) await job.step(name, () => 1);
-    return paths.filter((path) => !/\/(?:due|next)\b/.test(path));
+    return paths.filter((path) => !/\/(?:due|next|lost)\b/.test(path));
   };
   assert.equal(await (await start(lab, handler, {}, kv)).end(), Array(3).fill("/v1/txn"));
 });

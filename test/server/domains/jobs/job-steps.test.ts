@@ -4,8 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { JobScene } from "./job-scene.ts";
 
-async function takenScene() {
-  const scene = new JobScene();
+async function takenScene(scene = new JobScene()) {
   await scene.add("q", "v", { id: "j" });
   const token = String((await scene.take("q"))?.["token"]);
   const step = { op: "putStep", queue: "q", token, kind: "step", name: "a" };
@@ -38,6 +37,12 @@ test("a wrong request names its field, and writes nothing", async () => {
     [400, "then", "/v1/txn", { then: [children] }],
     [400, "then", "/v1/txn", { then: [children, child, child] }],
     [400, "then", "/v1/txn", { then: [children, { ...child, id: "c" }] }],
+    [
+      400,
+      "then",
+      "/v1/txn",
+      { then: [{ ...children, total: 2 }, child, { ...child, queue: "b" }] },
+    ],
     [400, "parent", "kids", { value: "v", parent: { queue: "q", id: "j", link: "x", at: 0 } }],
     [400, "name", "q/signal", { id: "j" }],
     [400, "name", "q/signal", { ...signal, name: "" }],
@@ -87,6 +92,37 @@ test("a repeated signal keeps its result, also after its job has ended", async (
   assert.equal([first.json["first"], (await send("two")).json["first"]], [true, false]);
   await scene.ok("DELETE", `q/${token}`);
   assert.equal([await send("one"), (await send("three")).status], [first, 404]);
+});
+
+async function parentScene(given?: JobScene) {
+  const { scene, token, step } = await takenScene(given);
+  const then = [{ ...step, kind: "children", at: 0, total: 2 }, child, child];
+  await scene.ok("POST", "/v1/txn", { then });
+  return { scene, token, cancel: () => scene.ask("DELETE", "q/job?id=j&running=true") };
+}
+
+test("an interrupted cancellation leaves its parent halted, and the next one continues", async () => {
+  const { scene, token, cancel } = await parentScene();
+  const { store } = scene;
+  const transact = store.transact.bind(store);
+  store.transact = async (transaction, options) =>
+    transaction.then.some((each) => each.op === "cancelJob" && each.queue === "kids")
+      ? { ok: false, code: "timeout", detail: "no response" }
+      : transact(transaction, options);
+  assert.is((await cancel()).json["outcome"], "unknown");
+  store.transact = transact;
+  await scene.ok("DELETE", `kids/${String((await scene.take("kids"))?.["token"])}`);
+  assert.equal((await scene.ok("GET", `q/lost?tokens=${token}`))["lost"], [token]);
+  assert.is(await scene.take("q"), null);
+  assert.match(String((await scene.job("q", "j"))?.["waitsFor"]), "cancellation");
+  assert.is((await cancel()).json["cancelled"], true);
+  assert.equal([await scene.job("q", "j"), await scene.count("kids")], [null, [0, 0]]);
+});
+
+test("under a hold, the children of a cancelled parent continue", async () => {
+  const { scene, cancel } = await parentScene(new JobScene({ featuresOf: "1.4.0" }));
+  assert.is((await cancel()).json["cancelled"], true);
+  assert.equal([await scene.job("q", "j"), await scene.count("kids")], [null, [2, 0]]);
 });
 
 test.run();
