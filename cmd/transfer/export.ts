@@ -249,7 +249,8 @@ async function stopped(
   const done = `${counted(count, "key was", "keys were")} exported`;
   if (failure.field === "jobs") {
     if (count > 0) await write(process.stdout, incompleteLine);
-    const advice = "export again without --revision and --after, or add --skip-jobs";
+    const advice =
+      "export the present state, without --revision and --after, or only the keys, with --skip-jobs";
     return new StartError(`${message.replace(/; [^;]*$/, "")}; ${advice}`, exitCodes.refused);
   }
   if (failure.code === "compacted" && count > 0) {

@@ -274,7 +274,10 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
   const repeats = store && queues && new Repeats(store, queues, flags);
   const keys = store && new BatchWriter(store, layout, { existing: existingOf(flags) });
   const jobs =
-    store && keys && queues && new JobWriter(store, keys, { target: queues, wallMs: Date.now });
+    store &&
+    keys &&
+    queues &&
+    new JobWriter(store, keys, { target: queues, wallMs: Date.now, isPartial: flags.partial });
   const onlyCalls = flags["only-calls"] === true;
   const writer = new PendingCallWriter(jobs ?? new Printer(), onlyCalls);
   const progress = new TransferProgress(!isDry || !process.stdout.isTTY);

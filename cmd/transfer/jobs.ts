@@ -30,7 +30,7 @@ import { renderKey } from "../../server/store/format/terminal-text.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused, type Batches } from "./batches.ts";
 import { JobBatches } from "./job-batches.ts";
-import type { Exported } from "./entry.ts";
+import { InputProblem, type Exported } from "./entry.ts";
 import type { JobStore, QueueContent, TargetQueues } from "./target-queues.ts";
 
 interface JobKey extends TokenParts {
@@ -118,13 +118,20 @@ function nullIfNoQueue(error: unknown): null {
   throw error;
 }
 
+interface JobWriterOptions {
+  readonly target: TargetQueues;
+  readonly wallMs: () => number;
+  /** Skips the jobs whose values the input lacks. Default: they are an `InputProblem`. */
+  readonly isPartial?: boolean | undefined;
+}
+
 interface HeldJob extends JobKey {
   readonly entry: Exported;
   readonly line: number | null;
 }
 
 /**
- * Stores jobs after all other keys, because a taker deletes a job whose value is missing. If an id is taken in the cluster,
+ * Stores jobs after all other keys, because a state without a value is no job. If an id is taken in the cluster,
  * neither key of that job or schedule is stored, because a second key would make two jobs of it. A job that an earlier import
  * has added is skipped too (`receipts.ts`).
  */
@@ -138,17 +145,20 @@ export class JobWriter implements Batches {
   #held: HeldJob[] = [];
   /** The keys of the values of the jobs whose ids are taken. An export has a value after the state of its job. */
   readonly #keptValueKeys = new Set<string>();
+  /** The keys of the values that the input has yet to give, with the lines of their states. */
+  readonly #awaitedValues = new Map<string, number | null>();
+  readonly #isPartial: boolean;
   /** The time of the exported log, by queue. An export of 1.1.0 tells it only with the jobs that have no ordinal. */
   readonly #sourceTimesMs = new Map<string, number>();
   /** The line about which the cluster is being asked. An import that fails then continues with it. */
   #checkedLine: number | null = null;
-  /** Jobs whose ids are taken, jobs of an earlier import that have ended, and jobs whose remaining time is not known. */
-  readonly #counts = { kept: 0, ended: 0, untimed: 0 };
+  /** Jobs whose ids are taken, jobs of an earlier import that have ended, jobs whose remaining time is not known, and jobs without a value. */
+  readonly #counts = { kept: 0, ended: 0, untimed: 0, halved: 0 };
 
   constructor(
     store: JobStore,
     batches: Batches,
-    { target, wallMs }: { readonly target: TargetQueues; readonly wallMs: () => number },
+    { target, wallMs, isPartial = false }: JobWriterOptions,
   ) {
     this.#store = store;
     this.#batches = batches;
@@ -156,6 +166,7 @@ export class JobWriter implements Batches {
     this.#clock = new JobClock(store);
     this.#target = target;
     this.#wallMs = wallMs;
+    this.#isPartial = isPartial;
   }
 
   get count(): number {
@@ -174,6 +185,7 @@ export class JobWriter implements Batches {
 
   async add(entry: Exported, line: number | null): Promise<void> {
     if (this.#keptValueKeys.has(entry.key)) return;
+    this.#awaitedValues.delete(entry.key);
     const [job, page] = [jobIn(entry.key), pageOfKey(entry.key)];
     const queue = job?.queue ?? queueOfGate(entry.key) ?? queueOfPage(entry);
     // A key is a plain one if the keyspace cannot have its queue.
@@ -195,6 +207,7 @@ export class JobWriter implements Batches {
       this.#keptValueKeys.add(jobValueKey(queue, job.id));
       return;
     }
+    if (hasJobState(entry)) this.#awaitedValues.set(jobValueKey(queue, job.id), line);
     // The value is a view of a larger buffer, which must not stay in memory.
     this.#held.push({ ...job, entry: { ...entry, value: Uint8Array.from(entry.value) }, line });
   }
@@ -208,8 +221,30 @@ export class JobWriter implements Batches {
     return imported.has(id) ? "ended" : null;
   }
 
+  /** A state without a value would count as a job that no worker can take. The value may have come first. */
+  async #dropHalfJobs(): Promise<void> {
+    const lacking = this.#awaitedValues;
+    for (const [key, line] of lacking) {
+      const found = await this.#store.list({ prefix: key, limit: 1, keysOnly: true });
+      if (!found.ok) throw new StoreRefused(found);
+      if (found.rows[0]?.key === key) lacking.delete(key);
+      else if (!this.#isPartial) {
+        const advice =
+          "export the whole queue again with this version, or add --partial to skip such jobs";
+        throw new InputProblem(
+          line,
+          `the input lacks ${renderKey(key)}, the value of this job; ${advice}`,
+        );
+      }
+    }
+    this.#held = this.#held.filter(({ queue, id }) => !lacking.has(jobValueKey(queue, id)));
+    this.#counts.halved += lacking.size;
+    lacking.clear();
+  }
+
   async flush(): Promise<void> {
     await this.#batches.flush();
+    await this.#dropHalfJobs();
     const wallMs = this.#wallMs();
     const known = new Map<string, QueueContent>();
     // A group releases a waiting job as soon as it has room. So the jobs that count for its limit are stored first.
@@ -226,7 +261,8 @@ export class JobWriter implements Batches {
       const dueMs = Math.max(0, Math.min(dueMsMax, await this.#dueMsOf(job, wallMs)));
       // A job that was queued in the source must wait again if its group has jobs here. It precedes the other imported jobs.
       const lane = laneOfState(job.entry.value);
-      const waits = lane !== null && lane !== job.lane && jobGroupLanes.has(lane);
+      const isApart = jobStateIn(job.entry.value).suspension?.isApart === true;
+      const waits = lane !== null && lane !== job.lane && jobGroupLanes.has(lane) && !isApart;
       const place = waits ? { lane, dueMs: 0, ordinal: at } : { dueMs };
       const key = dueKey(job.queue, tokenOf({ ...job, ...place }));
       const hasReceipt = job.lane !== scheduleLane && hasJobState(job.entry);
@@ -239,7 +275,7 @@ export class JobWriter implements Batches {
   }
 
   notes(): string[] {
-    const { kept, ended, untimed } = this.#counts;
+    const { kept, ended, untimed, halved } = this.#counts;
     const keeps = `${counted(kept, "job was", "jobs were")} not imported, because the cluster has the same id`;
     const ran = `${counted(ended, "job was", "jobs were")} skipped, because an earlier import has added the same id; --again adds such jobs`;
     const late = `${counted(untimed, "job", "jobs")} may be due early or late: the input lacks the remaining time, or the token may not read the whole queue`;
@@ -247,6 +283,9 @@ export class JobWriter implements Batches {
       ...(kept > 0 ? [keeps] : []),
       ...(ended > 0 ? [ran] : []),
       ...(untimed > 0 ? [late] : []),
+      ...(halved > 0
+        ? [`${counted(halved, "job was", "jobs were")} skipped, because the input lacks the value`]
+        : []),
     ];
   }
 

@@ -8,22 +8,19 @@
  *   KIND///imported          empty. It is written before the first pending call of the kind is activated. A call changes other
  *                            keys of the input, so a repeated import cannot know which keys are missing, and is rejected
  *
- * A receipt is deleted with the prefix of its queue or kind. Exports leave receipts out.
+ * A receipt is deleted with its queue, or with the prefix of its kind. Exports leave receipts out.
  */
 
 import { Buffer } from "node:buffer";
 import { randomUUID } from "node:crypto";
 import { callsPrefix } from "../../client/objects/call-rows.ts";
 import { denoQueue } from "../../server/state/commands/deno-write.ts";
+import { receiptPrefix, receiptType as contentType } from "../../server/state/commands/job-rows.ts";
 import { noBytes } from "../../server/state/commands/row.ts";
 import type { Exported } from "./entry.ts";
 
-const contentType = "application/x-kv-import-receipt";
-
 export const isReceipt = (row: Pick<Exported, "contentType">): boolean =>
   row.contentType === contentType;
-
-export const receiptPrefix = (queue: string): string => `${queue}/imported/`;
 
 export const receiptOfJobs = (queue: string, tokens: readonly string[]): Exported => ({
   key: receiptPrefix(queue) + randomUUID(),

@@ -7,13 +7,14 @@ import {
   jobOfKey,
   jobValueKey,
   partsOfToken,
+  receiptPrefix,
 } from "../../server/state/commands/job-rows.ts";
 import { laneOfState } from "../../server/state/jobs/job-groups.ts";
 import { heldIdOf } from "../../server/state/jobs/reused-ids.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused } from "./batches.ts";
 import type { Exported } from "./entry.ts";
-import { receiptPrefix, tokensInReceipt } from "./receipts.ts";
+import { tokensInReceipt } from "./receipts.ts";
 
 export type JobStore = Pick<CommandStore, "send" | "list"> & {
   readonly layout: ShardLayout | null;

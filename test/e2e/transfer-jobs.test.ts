@@ -118,15 +118,43 @@ scenario("the deletion of a queue leaves other keys and queues", async (scope) =
   const { kv, run, keysOf, addJobs } = setUp(scope);
   for (const queue of ["{mail}2", "{mail}/eu", "{mail}/job/x", "{mail}/due/x"])
     await addJobs(queue, 70);
-  for (const key of ["{mail}/a", "{mail}/due/note", "{mail}/job/a.note"]) await kv.put(key, "1");
+  for (const key of [
+    "{mail}/a",
+    "{mail}/due/note",
+    "{mail}/job/a.note",
+    "{mail}/job/1",
+    "{mail}/due/20270105120000-a",
+    "{mail}/imported/a",
+  ])
+    await kv.put(key, "1");
   const before = await keysOf("'{mail}'");
   await fillSampleQueue(kv);
   for (const queue of ["{mail}", "{mail}/failed"]) await addJobs(queue, 300);
   for (const end of ["", "limited", "grouped", "parents"]) await kv.jobs(`{mail}${end}`).delete();
-  assert.match((await run("$kv job delete '{mail}children'")).out, /^deleted, revision \d+\n$/);
+  assert.match(
+    (await run("$kv job delete '{mail}children'")).out,
+    /^deleted \d+ jobs?, revision \d+\n$/,
+  );
+  assert.match((await run("$kv job delete nosuch")).out, /^deleted 0 jobs, /);
   assert.equal(await keysOf("'{mail}'"), before);
   assert.is((await kv.jobs("{mail}").add("again", { id: "low" })).added, true);
   assert.is((await kv.jobs("{mail}").take())?.id, "low");
+});
+
+scenario("a deleted queue can be imported again, but not without its values", async (scope) => {
+  const { kv, run, addJobs } = setUp(scope);
+  await addJobs("again", 3);
+  const restore = "$kv job delete again; $kv import again.ndjson";
+  const twice = await run(`$kv export again/ > again.ndjson; ${restore}; ${restore}`);
+  assert.equal(twice.out.match(/deleted 3 jobs/g)?.length, 2, twice.out + twice.err);
+  assert.is((await kv.jobs("again").status()).due, 3);
+  const half = await run(
+    "$kv export again/due/ > half.ndjson; $kv job delete again; $kv import half.ndjson",
+  );
+  assert.is.not(half.code, 0);
+  assert.match(half.err, /lacks again\/job\/\w+, the value of this job; .*--partial/);
+  assert.match((await run("$kv import half.ndjson --partial")).err, "3 jobs were skipped");
+  assert.is((await kv.jobs("again").status()).due, 0);
 });
 
 scenario("above its quota, a queue is exported and deleted", async (scope) => {

@@ -4,29 +4,75 @@ import * as v from "valibot";
 import { writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand } from "../../api/operations/command.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
-import { duePrefix, failedQueue, jobOfKey, jobValueKey } from "../../state/commands/job-rows.ts";
+import {
+  duePrefix,
+  failedQueue,
+  jobOfKey,
+  jobOfValueKey,
+  jobValueKey,
+  receiptPrefix,
+  receiptType,
+} from "../../state/commands/job-rows.ts";
+import type { Row } from "../../state/commands/row.ts";
+import { isJobState } from "../../state/jobs/job-migration.ts";
+import { recordKeyOf } from "../../state/jobs/job-record.ts";
+import type { JobReplica } from "../../store/job-surroundings.ts";
+import { local } from "./queue-lanes.ts";
 import { operationsMax } from "../../state/commands/transaction.ts";
 import { queueOfGateRow } from "../../state/jobs/job-gate.ts";
-import { badRequest, notApplied, partlyApplied } from "../../store/failure.ts";
-import { namedObject, natural, optionalField } from "../../store/field.ts";
+import { badRequest, notApplied, partlyApplied, type Failure } from "../../store/failure.ts";
+import { documented, namedObject, natural, optionalField } from "../../store/field.ts";
+import { counted } from "../../store/format/counted.ts";
 import { reply } from "../../store/format/reply-forms.ts";
 import { ofQueue } from "./fields.ts";
 
+interface Part {
+  readonly prefix: string;
+  /** The keys to delete for a listed row. A program may have put other keys there. `isJob` says whether a job has a key as its value. */
+  readonly keysOf: (row: Row, isJob: (key: string) => boolean) => string[];
+}
+
 /** A job may move, but the key of its value does not. So values come first, and the pause and the limits hold until the jobs are gone. */
-const partsOf = (name: string) =>
-  [name, failedQueue(name)].flatMap((queue) => [
-    {
-      prefix: jobValueKey(queue, ""),
-      has: (key: string) =>
-        /^[\w-]{1,64}(?:\.(?:done|result|parent|steps\d{3}))?$/.test(
-          key.slice(jobValueKey(queue, "").length),
-        ),
-    },
-    {
-      prefix: duePrefix(queue),
-      has: (key: string) => (jobOfKey(key)?.queue ?? queueOfGateRow(key)) === queue,
-    },
-  ]);
+const partsOf = (name: string): Part[] =>
+  [name, failedQueue(name)].flatMap((queue): Part[] => {
+    const [values, receipts] = [jobValueKey(queue, ""), receiptPrefix(queue)];
+    const isLeftByJob = (key: string): boolean =>
+      /^[\w-]{1,64}\.(?:done|result|parent|steps\d{3})$/.test(key.slice(values.length));
+    return [
+      { prefix: values, keysOf: ({ key }, isJob) => (isJob(key) || isLeftByJob(key) ? [key] : []) },
+      {
+        prefix: duePrefix(queue),
+        keysOf({ key, value }) {
+          const job = jobOfKey(key);
+          if (job?.queue === queue)
+            return isJobState(value) ? [key, jobValueKey(queue, job.id)] : [];
+          return queueOfGateRow(key) === queue ? [key] : [];
+        },
+      },
+      {
+        prefix: receipts,
+        keysOf: ({ key, contentType }) =>
+          contentType === receiptType && !key.includes("/", receipts.length) ? [key] : [],
+      },
+    ];
+  });
+
+/** The keys among these rows that are the value of a job of the queue, which has a record or a hint. */
+async function valueKeysIn(
+  replica: JobReplica,
+  prefix: string,
+  rows: readonly Row[],
+): Promise<Set<string> | Failure> {
+  const keys = new Set<string>();
+  for (const { key } of rows) {
+    const job = jobOfValueKey(key);
+    if (job === null || jobValueKey(job.queue, "") !== prefix) continue;
+    const found = await replica.get(recordKeyOf(job.queue, job.id), local);
+    if (!found.ok) return found;
+    if (found.row !== null) keys.add(key);
+  }
+  return keys;
+}
 
 const foreignPlace = badRequest(
   "`after` is no key of this queue; use the `after` of the last response",
@@ -50,34 +96,41 @@ export const deleteQueue = operation({
     namedObject("DeletedQueuePart", {
       more: v.boolean(),
       after: v.optional(v.string()),
+      deleted: documented(natural, "The number of jobs and schedules in this part."),
       revision: natural,
     }),
   ),
-  async run({ store }, { queue, after }, { once }) {
+  async run({ store }, { queue, after }, { once, node }) {
     const parts = partsOf(queue);
     const first = parts.findIndex(({ prefix }) => after?.startsWith(prefix) ?? true);
     if (first < 0 || after?.includes("\0")) return foreignPlace;
     const keys: string[] = [];
     let [next, listedAt]: [string | undefined, number] = [undefined, 0];
-    for (const { prefix, has } of parts.slice(first)) {
-      if (keys.length === operationsMax) next ??= prefix;
+    for (const { prefix, keysOf } of parts.slice(first)) {
+      // A state needs two operations, and only its value tells that it is one.
+      const isOfValues = prefix.endsWith("/job/");
+      const limit = Math.floor((operationsMax - keys.length) / (isOfValues ? 1 : 2));
+      if (limit === 0) next ??= prefix;
       if (next !== undefined) break;
       const place = { prefix, after: after?.startsWith(prefix) ? after : null };
-      const form = { keysOnly: true, withJobs: true, earlyEnd: "anywhere" } as const;
-      const page = await store.list({ ...place, ...form, limit: operationsMax - keys.length });
+      const form = { keysOnly: isOfValues, withJobs: true, earlyEnd: "anywhere" } as const;
+      const page = await store.list({ ...place, ...form, limit });
       if (!page.ok) return notApplied(page);
-      keys.push(...page.rows.map(({ key }) => key).filter(has));
+      const values = await valueKeysIn(node.jobs.replica, prefix, page.rows);
+      if ("ok" in values) return notApplied(values);
+      keys.push(...page.rows.flatMap((row) => keysOf(row, (key) => values.has(key))));
       [next, listedAt] = [page.more ? (page.last ?? undefined) : undefined, page.revision];
     }
-    const then = keys.map((key) => ({ op: "delete", key }) as const);
+    const then = [...new Set(keys)].map((key) => ({ op: "delete", key }) as const);
     // This operation never runs, but it needs the right to write even if the queue is empty.
     const otherwise = [{ op: "delete", key: duePrefix(queue) }] as const;
     const done = await store.transact({ op: "transaction", conditions: [], then, otherwise }, once);
     if (!done.ok) return done;
     const { revision } = done;
+    const deleted = then.filter(({ key }) => jobOfValueKey(key) !== null).length;
     // A retry gets the result of its first try, which has deleted other keys than these.
-    if (revision <= listedAt) return { ok: true, more: true, after, revision };
-    return { ok: true, more: next !== undefined, after: next, revision };
+    if (revision <= listedAt) return { ok: true, more: true, after, deleted: 0, revision };
+    return { ok: true, more: next !== undefined, after: next, deleted, revision };
   },
 });
 
@@ -88,12 +141,18 @@ export const deleteQueueCommand = ownCommand({
   words: ["queue"],
   isWrite: true,
   async run(store, { queue }, signal) {
+    let deleted = 0;
     for (let after: string | undefined; ;) {
       const done = await sendOperation(store, deleteQueue, { queue, after }, { signal });
       if (!done.ok)
         return after === undefined ? done : partlyApplied(done, "a part of the queue was deleted");
       const { more, revision } = done.answer;
-      if (!more) return reply(`deleted, revision ${revision}`, { revision });
+      deleted += done.answer.deleted;
+      if (!more)
+        return reply(`deleted ${counted(deleted, "job", "jobs")}, revision ${revision}`, {
+          deleted,
+          revision,
+        });
       ({ after } = done.answer);
     }
   },

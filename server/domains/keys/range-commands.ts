@@ -184,7 +184,7 @@ interface Deletion {
 /** Undefined for a single transaction, because the reply has its revision. */
 function undoAdvice(parts: readonly [Deletion, ...Deletion[]]): string | undefined {
   const before = parts.map(({ revisionBefore }) => revisionBefore).join();
-  const advice = `to undo it, export the keys with --revision ${before} and import them with --if-absent`;
+  const advice = `to undo it, export the keys with --revision ${before} and import them with --if-absent; that restores no jobs`;
   if (parts.length > 1)
     return `the deletion has the revisions ${parts.map(({ revision }) => revision).join()}; ${advice}`;
   const [{ revision, revisionBefore }] = parts;

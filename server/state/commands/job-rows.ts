@@ -299,6 +299,10 @@ export function rangesOfLane(
 export const valueKeyOfJob = (queue: string, token: string): string =>
   jobValueKey(queue, partsOfToken(token)?.id ?? "");
 
+/** The keys by which a repeated import knows the jobs that it has added (`cmd/transfer/receipts.ts`). */
+export const receiptPrefix = (queue: string): string => `${queue}/imported/`;
+export const receiptType = "application/x-kv-import-receipt";
+
 /** The queue that gets the failed jobs of `queue`. */
 export const failedQueue = (queue: string): string => `${queue}/failed`;
 
