@@ -162,6 +162,11 @@ const jobWrites: WriteCases = {
   "jobs.work": withJob((kv) =>
     kv.jobs("mail").work(() => {}, { signal: AbortSignal.timeout(300) }),
   ),
+  "worker.stop": withJob(async (kv) => {
+    const worker = kv.jobs("mail").work(() => {});
+    await Promise.race([worker, new Promise((resolve) => setTimeout(resolve, 300))]);
+    await worker.stop();
+  }),
   "job.finish": withTakenJob((job) => job.finish()),
   "job.giveBack": withTakenJob((job) => job.giveBack()),
   "job.fail": withTakenJob((job) => job.fail("no")),

@@ -94,6 +94,9 @@ async function publicObjects(kv: Client): Promise<Record<string, unknown>> {
     jobs: kv.jobs("mail"),
     addedJob: await kv.jobs("mail").add("x"),
     job: await kv.jobs("mail").take(),
+    worker: Object.fromEntries(
+      Object.entries(kv.jobs("none").work(() => {}, { signal: AbortSignal.abort() })),
+    ),
     objects: kv.objects(servedKind),
   };
 }

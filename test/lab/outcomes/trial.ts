@@ -131,11 +131,11 @@ const endingOf = (error: unknown) => ({
 
 /** With the key form of jobs. */
 async function storedKeys(lab: Lab): Promise<unknown> {
-  const { bytes } = await lab.kv.request({ method: "GET", path: "/v1/kv?jobs&keys&limit=10000" });
+  const { bytes } = await lab.kv.request({ method: "GET", path: "/v1/kv?jobs&limit=10000" });
   const { rows, more } = JSON.parse(new TextDecoder().decode(bytes)) as {
-    rows: { key: string; revision: number; ttl?: unknown }[];
+    rows: { key: string; revision: number; ttlMs?: number }[];
     more?: boolean;
   };
   if (more) throw new Error("the keys need more than one page");
-  return rows.map(({ key, revision, ttl }) => [key, revision, ttl === undefined]);
+  return rows.map(({ key, revision, ttlMs }) => [key, revision, ttlMs === undefined]);
 }
