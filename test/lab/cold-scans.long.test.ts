@@ -80,6 +80,7 @@ const withoutScan = [
   "lease",
   "awaitJob",
   "getJob",
+  "getLostTokens",
   "indexes",
   "seriesLevels",
   "trace",

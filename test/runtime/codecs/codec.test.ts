@@ -319,6 +319,7 @@ const transaction: TransactionCommand = {
     { op: "holdDates" },
     { op: "resumeDates" },
     { op: "cancelJob", queue: "q", token: "00000000000001-a" },
+    { op: "cancelJob", queue: "q", token: "00000000000001-a", haltMs: 1_800_000_000_000 },
     { op: "finishJob", queue: "q", token: "00000000000001-a", result: null },
     {
       op: "finishJob",

@@ -1,0 +1,36 @@
+/** The cancellation of a parent needs the right on the queue of its children. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { asJson } from "../../asker.ts";
+import { fastClient } from "./fast-clock.ts";
+
+test("without the right on the children, a cancellation changes nothing", async () => {
+  const { ask, store } = fastClient();
+  const askerWith = async (name: string, write: string[]) => {
+    const made = await store.tokens.create({ name, rights: { read: ["q/", "kids/"], write } });
+    assert.ok(made.ok);
+    const authorization = `Bearer ${made.text}`;
+    return (method: string, path: string, body?: object) => {
+      const init: RequestInit = body ? asJson(body) : {};
+      const headers = { ...(init.headers as Record<string, string>), authorization };
+      return ask(method, path, { ...init, headers });
+    };
+  };
+  const [wide, narrow] = [
+    await askerWith("wide", ["q/", "kids/"]),
+    await askerWith("narrow", ["q/"]),
+  ];
+  await wide("POST", "/v1/jobs/q", { value: "v", id: "j" });
+  const { token } = (await wide("POST", "/v1/jobs/q/take", {})).json["job"] as { token: string };
+  const step = { op: "putStep", queue: "q", token, kind: "children", name: "a", at: 0, total: 1 };
+  await wide("POST", "/v1/txn", { then: [step, { op: "addJob", queue: "kids", value: "v" }] });
+  const path = "/v1/jobs/q/job?id=j&running=true";
+  const { status, json } = await narrow("DELETE", path);
+  assert.equal([status, json["outcome"]], [403, "not_applied"]);
+  assert.equal((await narrow("GET", `/v1/jobs/q/lost?tokens=${token}`)).json["lost"], []);
+  assert.is((await narrow("DELETE", `${path}&children=false`)).json["cancelled"], true);
+  assert.is((await wide("GET", "/v1/jobs/kids")).json["due"], 1);
+});
+
+test.run();
