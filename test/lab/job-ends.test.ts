@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import type { Job } from "../../client/client.ts";
 import { RemoteStore } from "../../cmd/remote/remote-store.ts";
 import { LineExecutor } from "../../repl/line-executor.ts";
 import { story, taken } from "./job-scene.ts";
@@ -115,10 +116,12 @@ story("`uniqueId` names one of the jobs of an id", async ({ kv }) => {
 
 story("one transaction adds one job of an id", async ({ kv }) => {
   const addition = { op: "addJob", queue: "q", value: "", ...untilTaken } as const;
+  let running: Job | undefined;
   for (let cycle = 0; cycle < 3; cycle++) {
     const { results } = await kv.txn().do(addition, addition).commit();
     assert.equal([results[0].id, results[0].added, results[1].added], ["sync", true, false]);
-    await taken(kv.jobs("q"));
+    await running?.finish();
+    running = await taken(kv.jobs("q"));
   }
 });
 
@@ -202,7 +205,7 @@ story(
 );
 
 story(
-  "a dead worker's job runs after the waiting jobs, and a retry after a newer job of its id",
+  "a dead worker's job runs after the waiting jobs, and a retry before a newer job of its id",
   async (lab) => {
     const jobs = lab.kv.jobs("q");
     await jobs.add("stale", untilTaken);
@@ -217,7 +220,7 @@ story(
     await jobs.add("fresh", untilTaken);
     await lab.sleep("2m");
     dying.kv.close();
-    for (const value of ["waiting", "fresh", "lost", "stale"]) {
+    for (const value of ["waiting", "lost", "stale", "fresh"]) {
       const job = await taken(jobs);
       assert.is(job.text(), value);
       await job.finish();

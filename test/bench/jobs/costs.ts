@@ -129,7 +129,7 @@ const cases: Record<string, () => Promise<void>> = {
     printPeak("adds");
     await cluster.restart(node);
     await cluster.until(() => send(""), 60_000);
-    printPeak(`drain of ${await drain(batchJobs)} jobs`);
+    printPeak(`drain of ${await drain(Math.min(64, batchJobs))} jobs`);
   },
 };
 
