@@ -13,7 +13,8 @@ import { shardHash } from "../wire/shard-key.ts";
 import { childrenMax, stepValueBytesMax, type StepRecord } from "../wire/step-records.ts";
 import type { JobCodecs } from "./job-codecs.ts";
 import { queueOfPath, type HeldJob } from "./job-port.ts";
-import type { Call, JobSteps } from "./job-steps.ts";
+import type { JobSteps } from "./job-steps.ts";
+import type { Call } from "./open-calls.ts";
 import { endWait, obstacleOfWait } from "./step-waits.ts";
 
 const ownOptions = ["id", "idUntil", "keysIfFailed"] as const;

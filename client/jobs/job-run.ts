@@ -27,7 +27,8 @@ import type { JobBatches, JobPlace } from "./job-batches.ts";
 import { asErrorOfResult, type JobCodecs } from "./job-codecs.ts";
 import { cancelledText, givingBack, JobCustody } from "./job-custody.ts";
 import { withKey, type HeldJob, type JobPort } from "./job-port.ts";
-import { JobSteps, type Interruption, type LateCall } from "./job-steps.ts";
+import type { Interruption, LateCall } from "./interruption.ts";
+import { JobSteps } from "./job-steps.ts";
 import type { TokenCall } from "./job-token.ts";
 import { committing, type Job } from "./job.ts";
 import { LateResult } from "./late-result.ts";
@@ -192,7 +193,10 @@ export class JobRun implements HandlerRun {
     try {
       result = await this.#withinTimeout(this.#callHandler());
     } catch (error) {
-      return this.#endAfter(error, this.steps?.isFinal(error) === true ? { retry: false } : {});
+      return this.#endAfter(
+        error,
+        this.steps?.failed.isFinal(error) === true ? { retry: false } : {},
+      );
     }
     if (result === timedOut) return this.#endAfterTimeout();
     if (this.steps?.interruption) return this.#endInterrupted(this.steps.interruption);
@@ -328,7 +332,7 @@ export class JobRun implements HandlerRun {
       if (this.steps !== null) await this.steps.end(hasReturned);
     }
     if (this.steps?.interruption) return undefined;
-    if (!this.#custody.isOver) this.steps?.checkHeard();
+    if (!this.#custody.isOver) this.steps?.failed.checkHeard();
     // If the handler has not awaited a `commit` that fails, the job must not count as done.
     if (this.#custody.trying !== null) await this.#custody.trying;
     if (this.#custody.isOver) return result;
@@ -403,8 +407,8 @@ export class JobRun implements HandlerRun {
     if (steps === null) return this.#giveBack(error, terms);
     // A record restores the attempts, so the request must say that the job fails.
     const ending = this.#custody.attempts.left === 0 ? ({ retry: false } as const) : terms;
-    if (ending.retry === false) await steps.reopen();
-    const step = steps.thrown.get(error)?.step;
+    if (ending.retry === false) await steps.failed.reopen();
+    const step = steps.failed.thrown.get(error)?.step;
     if (step === undefined) return this.#giveBack(error, ending);
     const reason = reasonOf(error instanceof StepFailed ? error.cause : error);
     const lines = [`in the step ${JSON.stringify(step)}`, reason.errorDetail ?? []].flat();

@@ -24,7 +24,8 @@ import {
 } from "./child-jobs.ts";
 import type { JobCodecs } from "./job-codecs.ts";
 import type { JobCustody } from "./job-custody.ts";
-import type { Call, JobSteps } from "./job-steps.ts";
+import type { JobSteps } from "./job-steps.ts";
+import type { Call } from "./open-calls.ts";
 import type { TokenCall } from "./job-token.ts";
 import { Job, type FinishOptions, type GiveBackOptions } from "./job.ts";
 import type { Jobs } from "./jobs.ts";
@@ -147,7 +148,7 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
           steps.history.endOf(name)?.record ?? steps.history.get({ kind: "step", name, at: 0 });
         if (end?.kind !== "try") return valueOfJson(end?.value) as never;
         const error = errorOfJson(end.value ?? "{}", name, expect);
-        steps.thrown.set(error, { step: name, isHeard });
+        steps.failed.thrown.set(error, { step: name, isHeard });
         throw error;
       };
       return { kind: "step", perform: (call) => attemptStep(steps, call, terms), result };
@@ -242,14 +243,16 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
     const steps = this.#parts.run?.steps;
     if (steps) steps.isGivenUp = true;
     const isLast = super.attemptsLeft === 0 && options?.tried !== false;
-    if (!isLast || !steps?.thrown.size) return super.giveBack(options);
-    return this.fail(options?.error ?? [...steps.thrown.keys()].at(-1));
+    if (!isLast || !steps?.failed.thrown.size) return super.giveBack(options);
+    return this.fail(options?.error ?? [...steps.failed.thrown.keys()].at(-1));
   }
 
   override fail(reason?: unknown): Promise<void> {
     const steps = this.#parts.run?.steps;
     if (steps) steps.isGivenUp = true;
-    return steps?.thrown.size ? steps.endAfterReopen(() => super.fail(reason)) : super.fail(reason);
+    return steps?.failed.thrown.size
+      ? steps.endAfterReopen(() => super.fail(reason))
+      : super.fail(reason);
   }
 
   /** The job finishes only after the steps that have begun. */
@@ -257,7 +260,7 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
     const steps = this.#runningStep === undefined ? this.#parts.run?.steps : null;
     const drained = steps?.whenDrained();
     if (drained) await drained;
-    steps?.checkHeard();
+    steps?.failed.checkHeard();
     return finish();
   }
 

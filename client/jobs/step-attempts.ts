@@ -11,7 +11,8 @@ import { contextVariable, type ContextVariable } from "../values/call-context.ts
 import { KvError } from "../values/error.ts";
 import type { WorkSpans } from "../values/traces.ts";
 import { reasonOf } from "./failure-reason.ts";
-import type { Call, JobSteps } from "./job-steps.ts";
+import type { JobSteps } from "./job-steps.ts";
+import type { Call } from "./open-calls.ts";
 import { jsonOfError, type ErrorClass } from "./step-errors.ts";
 import { unmet } from "./step-store.ts";
 import { jsonOfValue, withinStep } from "./step-values.ts";
@@ -62,7 +63,7 @@ export async function attemptStep(steps: JobSteps, call: Call, terms: StepTerms)
       attemptsLeft === 0 ||
       terms.expect.some((each) => error instanceof each) ||
       // An inner step has used up its attempts, and would only repeat its error.
-      steps.thrown.has(error) ||
+      steps.failed.thrown.has(error) ||
       steps.abandonedSteps >= abandonedStepsMax;
     if (!isLast && !store.isOrdered) return steps.interrupt({ kind: "error", error });
     if (!isLast && !store.hasRead) await steps.read();
@@ -128,6 +129,6 @@ async function attemptOnce(running: RunningStep, { run, spans }: StepTerms): Pro
 /** During a hold, the next run would repeat a failed step. So no later call may depend on its error. */
 export function unstoredFailure(steps: JobSteps): Promise<never> | null {
   if (steps.store.isOrdered) return null;
-  for (const error of steps.thrown.keys()) return steps.interrupt({ kind: "error", error });
+  for (const error of steps.failed.thrown.keys()) return steps.interrupt({ kind: "error", error });
   return null;
 }

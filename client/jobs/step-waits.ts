@@ -2,7 +2,8 @@
 
 import { badArgument } from "../values/error.ts";
 import type { StepRecord } from "../wire/step-records.ts";
-import type { Call, JobSteps } from "./job-steps.ts";
+import type { JobSteps } from "./job-steps.ts";
+import type { Call } from "./open-calls.ts";
 import { unstoredFailure } from "./step-attempts.ts";
 
 /** Makes a deadline of the present time of day. */
