@@ -67,7 +67,7 @@ function partOf(jobs: readonly NewJobJson[], at: number): NewJobJson[] {
 export interface NewChildren {
   readonly queue: ChildQueue;
   readonly jobs: readonly NewJobJson[];
-  /** Of the values. Undefined if the codec gives other bytes each time, as encryption does. */
+  /** The hash of the values. Undefined if the codec gives other bytes each time, as encryption does. */
   readonly hash: number | undefined;
 }
 

@@ -1,5 +1,5 @@
 /**
- * What the records of a job say about the calls of its handler: how each call has ended, and in which order. It does no I/O.
+ * Reads from the records of a job how each call of its handler has ended, and in which order. It does no I/O.
  *
  * A *mark* is a record at which a replay may have to stop: the end of a call, or a `begin`. Workers write one record at a time,
  * so every run finds the marks in the same order. Signals and the ends of children are no marks. They only make a wait over.

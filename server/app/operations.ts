@@ -1,4 +1,4 @@
-/** All declarations of the domains. The order is that of the commands in the help. */
+/** All declarations of the domains. The help lists the commands in this order. */
 
 import { sortedDeclarations, type Declaration } from "../api/operations/command.ts";
 import { keyDeclarations } from "../domains/keys/operations.ts";

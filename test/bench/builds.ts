@@ -140,7 +140,7 @@ async function keepExpiring(cluster: BenchCluster): Promise<() => Promise<unknow
   }, 100);
   return () => {
     clearInterval(timer);
-    return Promise.all(writes).finally(() => kv.close());
+    return Promise.all(writes).finally(() => void kv.close());
   };
 }
 

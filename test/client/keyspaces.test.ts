@@ -183,7 +183,7 @@ test("a lease and a lock are lost with their keyspace", async () => {
     const granted = (): Response => Response.json({ id: 5, lease: 5, token: 5 });
     const { kv } = fakeClient((request, nth) => guarded(Math.min(nth, 2), request, granted));
     const held = await take(kv.keyspace("mail"));
-    const deadline = setTimeout(() => kv.close(), 5_000);
+    const deadline = setTimeout(() => void kv.close(), 5_000);
     await new Promise((resolve) => held.signal.addEventListener("abort", resolve));
     clearTimeout(deadline);
     await ("end" in held ? held.end() : held.release());
@@ -288,7 +288,7 @@ test("`close` of a keyspace ends only its calls, and that of the first client en
   });
   const kv = connect(await server.listen(), { discover: false, timeout: "1h" });
   const closedDuringGet = async (client: Client, closed: Client): Promise<string> => {
-    arrived = () => closed.close();
+    arrived = () => void closed.close();
     return (await kvErrorOf(client.get("a"))).code;
   };
   try {

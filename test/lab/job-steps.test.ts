@@ -506,6 +506,31 @@ story("wrong children are rejected, and none is added", async (lab) => {
   await worker.stop();
 });
 
+test("with shards, every job of every queue is taken, fails, is found, runs its steps and is deleted", () =>
+  simulate({ keyspace: { shards: 3, replicas: 1 }, seeds: 1 }, async (lab) => {
+    const ids = ["a", "b", "c", "d", "e", "f"];
+    for (const name of ["{mail}", "orders/eu", "{shop}parts", "reports/daily"]) {
+      const jobs = lab.kv.jobs(name);
+      for (const id of ids) await jobs.add(id, { ...kept, id, group: id, retry: [] });
+      for (const id of ids) {
+        const job = await taken(jobs);
+        assert.is(job.id, id);
+        await job.fail("no");
+      }
+      assert.is(await jobs.retryFailed(), ids.length);
+      const worker = startWorker(jobs, async (job) => {
+        await job.sleep("pause", 10);
+        return job.step("id", () => job.id);
+      });
+      for (const id of ids) assert.is(await jobs.result(id), id);
+      await worker.stop();
+      assert.equal(worker.errors, []);
+      await jobs.add("later", { id: "later", delay: "1h" });
+      await jobs.delete();
+      assert.is(await jobs.get("later"), undefined);
+    }
+  }));
+
 test("with shards, a parent and its children need one shard key", () =>
   simulate({ keyspace: { shards: 2, replicas: 1 }, seeds: 1 }, async (lab) => {
     const jobs = lab.kv.jobs("{shop}orders");

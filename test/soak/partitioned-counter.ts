@@ -68,7 +68,7 @@ await run(async (scope) => {
   await kvOutput(scope, cluster.nodes, "keyspace", "create", keyspace, "--shards", "6");
   // Each client runs the methods itself, so they compete for the objects.
   const clients = [1, 2, 3].map(() => connect(nodeOrigins(cluster.nodes), { keyspace }));
-  scope.onEnd(() => clients.forEach((kv) => kv.close()));
+  scope.onEnd(() => clients.forEach((kv) => void kv.close()));
 
   async function post(id: string, headers: Record<string, string> = {}): Promise<Added> {
     const path = `/keyspaces/${keyspace}/v1/objects/counter/${id}/add`;

@@ -78,7 +78,7 @@ export function writeAnswer(
   socket.write(bytes);
 }
 
-/** What ends a streamed body: `Content-Length`, the last chunk, or the end of the connection. */
+/** The end of a streamed body is marked by `Content-Length`, the last chunk, or the end of the connection. */
 export type StreamFraming = "length" | "chunks" | "close";
 
 /** Encodes the head of an answer whose body is streamed. */

@@ -173,7 +173,7 @@ function commandOf(
   };
 }
 
-/** The order of a domain's list is that of its commands in the help, and that of its methods in `Allow`. */
+/** The help lists commands, and `Allow` lists methods, in the order in which a domain declares them. */
 export type Declaration = HttpOperation | DeclaredCommand | Family | PathPrefix;
 
 export function sortedDeclarations(declarations: readonly Declaration[]) {

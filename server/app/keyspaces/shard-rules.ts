@@ -37,6 +37,8 @@ export class ShardRules {
 
   /** The keys need one shard, and may have different shard keys. */
   keys(keys: readonly string[]): Failure | null {
+    // The text of a hidden key does not choose its shard.
+    if (isHidden(keys[0] ?? "")) return firstFailure(keys, (key) => this.key(key));
     const { keyspace, shard } = this.#place;
     const shards = keys.map((key) => shardOfKey(key, this.#place));
     const at = shards.findIndex((each) => each !== shards[0]);
@@ -117,7 +119,7 @@ export class ShardRules {
     return named !== shard && named < shards ? named : null;
   }
 
-  /** Sessions read the rows of leases and queues by their hidden keys. */
+  /** Sessions read the rows of leases and queues by their hidden keys. The record of a job is read after its queue was checked. */
   #hidden(key: string): Failure | null {
     const queue = queueOfPlace(key);
     // The prefix of all leases gives 0.

@@ -46,7 +46,7 @@ export interface Waiting extends Pick<Taking, "waitMs" | "gone"> {
   readonly isHeld?: boolean;
 }
 
-/** What a search holds from its first look until its end. */
+/** The state of one search for a job. */
 interface SearchState {
   readonly bell: QueueBell;
   /** Null until the search has to wait. */

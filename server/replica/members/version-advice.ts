@@ -1,4 +1,4 @@
-/** What an operator does about a node whose version or hold is rejected. */
+/** Advice for the operator of a node whose version or hold is rejected. */
 
 import type { NodeId } from "../../raft/entry.ts";
 

@@ -47,7 +47,7 @@ export interface KeyedRules {
   readonly takenBytes: (before: JobState) => Uint8Array;
 }
 
-/** What an operation on jobs knows of its entry. */
+/** The log entry that contains an operation on jobs. */
 export interface JobEntry {
   readonly revision: Index;
   readonly rules: KeyedRules;
