@@ -11,7 +11,8 @@ import { scopedTest } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
 import { startWorker } from "../lab/job-scene.ts";
-import { checkOutReleased, whyNoHistory } from "./history.ts";
+import { buildReleased, checkOutReleased, whyNoHistory } from "./history.ts";
+import { replaceNode } from "./upgrade.ts";
 
 const waitMs = 120_000;
 const endpointsOf = ({ nodes }: Cluster) =>
@@ -97,13 +98,15 @@ const parts: Record<string, (job: ResumableJob, gate: string, kv: Client) => Pro
 };
 
 scopedTest(
-  "jobs pass between workers of 1.4.0 and 2.0 during a hold, and continue after it",
+  "a service upgrades its node and its workers with a hold, goes back, and upgrades for good",
   async (scope) => {
     const reason = whyNoHistory(lastRelease);
     if (reason !== null) return skipped(reason);
-    const cluster = await Cluster.prepare(scope, { size: 1 });
+    buildReleased(scope, lastRelease);
+    const cluster = await Cluster.prepare(scope, { size: 1, forms: [lastRelease] });
     const node = cluster.node(1);
-    node.start({ flags: ["--features-of", "1.4.0"] });
+    node.environment["KV_FEATURES_OF"] = "1.4.0";
+    node.start();
     await cluster.whole();
     const library = await import(join(checkOutReleased(scope, lastRelease), "client/client.ts"));
     using kv = connect(endpointsOf(cluster), { timeout: waitMs });
@@ -124,13 +127,13 @@ scopedTest(
     };
     for (const id of ids) await jobs.add("", { id, retry: [10] });
     for (const [gate, client] of Object.entries(rounds)) {
-      if (gate === "ended") {
-        await node.stop();
-        node.start();
+      if (gate === "ended") delete node.environment["KV_FEATURES_OF"];
+      if (gate !== "old")
+        await replaceNode(cluster, 1, client === old ? lastRelease : "executable");
+      if (gate === "ended")
         await until("the hold ends", waitMs, async () =>
-          (await node.status().catch(() => null))?.features?.includes("job-records"),
+          (await node.status()).features?.includes("job-records"),
         );
-      }
       const worker = startWorker(client.jobs("q"), handlerOf(client), { concurrency: 4 });
       const child = startWorker(kv.jobs("parts"), () => {});
       for (const id of ids)
