@@ -115,7 +115,7 @@ for (const [how, count, options] of [
 }
 
 story(
-  "of racing adds with one id, exactly one wins, and in a burst the first one",
+  "of racing adds with one id, exactly one adds the job, and a debounced job gets the newest value",
   async (lab) => {
     const clients = [{}, { sharesRequests: true }]
       .map((options) => relayedClient(lab, undefined, options).kv)
@@ -127,13 +127,15 @@ story(
           numbers(12).map((at) => jobs.add(String(at), { id: at % 6, idUntil })),
         );
         assert.ok(adds.every(({ added }, at) => added === at < 6));
-        assert.equal(await dueIn(jobs), numbers(6));
+        assert.equal(await dueIn(jobs), idUntil === "taken" ? numbers(12).slice(6) : numbers(6));
       }
       const raced = await Promise.all(
         lab.nodes.map(({ kv }, at) => kv.jobs(idUntil).add(String(at), { id: "a", idUntil })),
       );
       const winners = numbers(3).filter((at) => raced[at]?.added);
-      assert.equal([winners.length, await dueIn(lab.kv.jobs(idUntil))], [1, winners]);
+      const revisions = raced.map(({ revision }) => revision);
+      const values = idUntil === "taken" ? [revisions.lastIndexOf(Math.max(...revisions))] : winners;
+      assert.equal([winners.length, await dueIn(lab.kv.jobs(idUntil))], [1, values]);
     }
   },
   3,
