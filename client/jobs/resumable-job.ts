@@ -109,6 +109,9 @@ interface CallParts<V> {
   readonly result: (isHeard: () => boolean) => V;
 }
 
+/** After `return job.fail()` inside `try`, the `finally` makes its first call before code that awaits this promise continues. */
+const finallyBegun = Promise.resolve();
+
 /** Its handler starts from the top in each attempt, and after each wait. Each call needs a name that is unique within the job. */
 export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
   readonly #parts: JobParts;
@@ -240,28 +243,43 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
   }
 
   override giveBack(options?: GiveBackOptions): Promise<void> {
-    const steps = this.#parts.run?.steps;
-    if (steps) steps.isGivenUp = true;
-    const isLast = super.attemptsLeft === 0 && options?.tried !== false;
-    if (!isLast || !steps?.failed.thrown.size) return super.giveBack(options);
-    return this.fail(options?.error ?? [...steps.failed.thrown.keys()].at(-1));
+    return this.#givingUp((steps) => {
+      const isLast = super.attemptsLeft === 0 && options?.tried !== false;
+      if (!isLast || !steps?.failed.thrown.size) return super.giveBack(options);
+      const reason = options?.error ?? [...steps.failed.thrown.keys()].at(-1);
+      return steps.endAfterReopen(() => super.fail(reason));
+    });
   }
 
   override fail(reason?: unknown): Promise<void> {
-    const steps = this.#parts.run?.steps;
-    if (steps) steps.isGivenUp = true;
-    return steps?.failed.thrown.size
-      ? steps.endAfterReopen(() => super.fail(reason))
-      : super.fail(reason);
+    return this.#givingUp((steps) =>
+      steps?.failed.thrown.size
+        ? steps.endAfterReopen(() => super.fail(reason))
+        : super.fail(reason),
+    );
   }
 
   /** The job finishes only after the steps that have begun. */
   async #afterSteps<V>(finish: () => Promise<V>): Promise<V> {
-    const steps = this.#runningStep === undefined ? this.#parts.run?.steps : null;
-    const drained = steps?.whenDrained();
+    const run = this.#runningStep === undefined ? this.#parts.run : null;
+    if (run !== null) await finallyBegun;
+    const drained = run?.steps?.whenDrained();
     if (drained) await drained;
-    steps?.failed.checkHeard();
+    run?.steps?.failed.checkHeard();
     return finish();
+  }
+
+  /** Waits only if a `finally` makes a call. An earlier step may hang, and may be the reason to give up. */
+  async #givingUp(end: (steps: JobSteps | null) => Promise<void>): Promise<void> {
+    const { run } = this.#parts;
+    if (run !== null && this.#runningStep === undefined) {
+      const before = run.steps?.callCount ?? 0;
+      await finallyBegun;
+      if (run.steps !== null && run.steps.callCount > before) await run.steps.whenDrained();
+    }
+    const steps = run?.steps ?? null;
+    if (steps !== null) steps.isGivenUp = true;
+    return end(steps);
   }
 
   get #runningStep() {

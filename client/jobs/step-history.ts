@@ -44,6 +44,8 @@ export class StepHistory {
   /** Each record has a later time than the records before it. */
   readonly #records = new Map<string, { readonly record: StepRecord; readonly ms: number }>();
   readonly #calls = new Map<string, CallHistory>();
+  /** The names of the calls with an old record. */
+  readonly #old = new Set<string>();
   /** By name: the number of children that have ended, and the time of the last end. */
   readonly #children = new Map<string, { readonly count: number; readonly ms: number }>();
   #lastMs = 0;
@@ -96,9 +98,9 @@ export class StepHistory {
     return this.#calls.has(name);
   }
 
-  /** Whether the call has no place in the order yet. */
+  /** Whether the call has no place in the order yet. An old call has its place by its time. */
   isNew(name: string): boolean {
-    return (this.#calls.get(name)?.lastAt ?? -1) < 0;
+    return !this.#old.has(name) && (this.#calls.get(name)?.lastAt ?? -1) < 0;
   }
 
   /** The calls that are not in `made`, although they have a record after the mark at this position. */
@@ -125,8 +127,10 @@ export class StepHistory {
     if (kind === "child")
       this.#children.set(name, { count: this.endedChildren(name).count + 1, ms });
     else if (kind === "signal" && problem === undefined) return;
-    else if (holdMs === undefined) this.oldMs = ms;
-    else if (kind === "skip") this.#skip(this.#callOf(name));
+    else if (holdMs === undefined) {
+      this.oldMs = ms;
+      this.#old.add(name);
+    } else if (kind === "skip") this.#skip(this.#callOf(name));
     else if (kind === "reopen") this.#reopen(this.#callOf(name));
     else this.#addOfCall(record, holdMs);
   }

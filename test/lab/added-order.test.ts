@@ -134,7 +134,8 @@ story(
       );
       const winners = numbers(3).filter((at) => raced[at]?.added);
       const revisions = raced.map(({ revision }) => revision);
-      const values = idUntil === "taken" ? [revisions.lastIndexOf(Math.max(...revisions))] : winners;
+      const values =
+        idUntil === "taken" ? [revisions.lastIndexOf(Math.max(...revisions))] : winners;
       assert.equal([winners.length, await dueIn(lab.kv.jobs(idUntil))], [1, values]);
     }
   },

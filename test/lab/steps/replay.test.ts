@@ -11,7 +11,7 @@ import {
 } from "../../../client/client.ts";
 import type { Lab } from "../../../lab/simulate.ts";
 import { hasState, post, startWorker, story, until } from "../job-scene.ts";
-import { relayedClient } from "../relayed-client.ts";
+import { relayedClient, type ClientRelay } from "../relayed-client.ts";
 
 class Declined extends Error {
   readonly code = 402;
@@ -400,7 +400,85 @@ story("fail and giveBack inside a step are no error", async (lab) => {
   assert.equal(errors, []);
 });
 
+for (const [name, ending, expected] of [
+  ["fail", (job: ResumableJob) => job.fail("no"), "failed no"],
+  ["giveBack", (job: ResumableJob) => job.giveBack({ error: "no" }), "failed no"],
+  ["finish", (job: ResumableJob) => job.finish({ result: "yes" }), "yes"],
+  ["commit", (job: ResumableJob, lab: Lab) => job.commit(lab.kv.txn(), { result: "yes" }), "yes"],
+] as const) {
+  story(`the steps of \`finally\` are stored after \`return job.${name}()\``, async (lab) => {
+    let calls = 0;
+    const handler = async (job: ResumableJob) => {
+      try {
+        return ending(job, lab);
+      } finally {
+        await job.step("release", (txn) => txn.do(count("released")));
+        const flaky = () => (calls++ === 0 ? Promise.reject(new Error("once")) : null);
+        await job.step("flaky", flaky, { retry: [10] });
+      }
+    };
+    const { end, errors, stop } = await start(lab, handler, { retry: [] });
+    assert.is(await end(), expected);
+    await stop();
+    assert.equal(
+      [await textOf(lab, "released"), calls, errors.map(String)],
+      ["1", 2, ["Error: once"]],
+    );
+  });
+}
+
+story(
+  "a step that begins after `fail` is reported, and `fail` waits for no earlier step",
+  async (lab) => {
+    const slow = Promise.withResolvers<void>();
+    const { end, errors } = await start(lab, async (job) => {
+      void job.step("slow", () => slow.promise);
+      await job.step("first", () => {});
+      await job.fail("no");
+      await job.step("late", (txn) => txn.do(count("late")));
+    });
+    assert.is(await end(), "failed no");
+    slow.resolve();
+    await until(lab, () => errors.length > 0);
+    assert.match(String(errors), /"late" is not stored/);
+  },
+);
+
 // ------------------------------------------------------------------ older workers
+
+/** Its workers act as during a hold. */
+const asDuringHold: ClientRelay = async (_, send) => {
+  const response = await send();
+  const text = (await response.text()).replaceAll('"ordersSteps":true', '"ordersSteps":false');
+  return new Response(text || null, response);
+};
+
+for (const winner of ["signal", "sleep"]) {
+  story(
+    `a race that the ${winner} has won during a hold keeps its winner afterwards`,
+    async (lab) => {
+      const winners = new Set<string>();
+      const handler = async (job: ResumableJob) => {
+        const signal = job.waitFor("approval", long).then(() => "signal");
+        winners.add(await Promise.race([signal, job.sleep("limit", "20s").then(() => "sleep")]));
+        for (const gate of ["held", "first", "second"]) await job.waitFor(gate, long);
+      };
+      const held = await start(lab, handler, {}, relayedClient(lab, asDuringHold).kv);
+      if (winner === "signal") await held.jobs.signal("j", "approval");
+      await held.waits("held");
+      await held.stop();
+      if (winner === "sleep") await held.jobs.signal("j", "approval");
+      await lab.sleep("30s");
+      startWorker(held.jobs, handler);
+      for (const gate of ["held", "first", "second"]) {
+        await held.waits(gate);
+        await held.jobs.signal("j", gate);
+      }
+      await held.end();
+      assert.equal([...winners], [winner]);
+    },
+  );
+}
 
 story("a worker of 1.4.0 gets no job with new records, and the job says why", async (lab) => {
   const handler = (job: ResumableJob) => job.waitFor("go", long).then(() => job.attempt);
