@@ -410,6 +410,7 @@ for (const [name, ending, expected] of [
     let calls = 0;
     const handler = async (job: ResumableJob) => {
       try {
+        // oxlint-disable-next-line typescript/return-await
         return ending(job, lab);
       } finally {
         await job.step("release", (txn) => txn.do(count("released")));
