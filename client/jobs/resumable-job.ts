@@ -269,7 +269,7 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
     return finish();
   }
 
-  /** Waits only if a `finally` makes a call. An earlier step may hang, and may be the reason to give up. */
+  /** Waits only if a `finally` makes a call. An earlier step may hang, and may be the reason for this ending. */
   async #givingUp(end: (steps: JobSteps | null) => Promise<void>): Promise<void> {
     const { run } = this.#parts;
     if (run !== null && this.#runningStep === undefined) {

@@ -391,6 +391,19 @@ story("after the timeout of a handler, its calls reject", async (lab) => {
   assert.match(codes.join(), /^(?:timeout|conflict),(?:timeout|conflict)$/);
 });
 
+story("a throw does not wait for a step whose inner step pauses", async (lab) => {
+  const { jobs } = await start(
+    lab,
+    async (job) => {
+      void job.step("outer", () => job.step("inner", throwing(new Error("no")), { retry: ["1h"] }));
+      await job.step("last", () => lab.sleep("1s").then(throwing(new Error("last"))));
+    },
+    { retry: [] },
+  );
+  await lab.sleep("5s");
+  assert.is((await jobs.get("j"))?.state, "failed");
+});
+
 story("fail and giveBack inside a step are no error", async (lab) => {
   const { end, errors, stop } = await start(lab, (job) =>
     job.step("call", () => (job.attempt === 1 ? job.giveBack() : job.fail("400"))),
