@@ -31,6 +31,7 @@
  *   watch/watch.ts             changes as they happen, and live copies in memory
  *   locks/lock.ts              leases, locks and elections
  *   jobs/jobs.ts               jobs that one program adds and another one does
+ *   streams/stream.ts          messages that readers follow and resume
  *   series/series.ts           values over time
  *   objects/object-calls.ts    methods of replicated objects, which run in this process
  *   objects/remote-stub.ts     methods of replicated objects, which run on the nodes
@@ -53,7 +54,7 @@ import { nameOfDefault } from "./keyspaces/keyspace-name.ts";
 import type { ShardMap } from "./keyspaces/shard-map.ts";
 import { shardOfKey, type ShardLayout } from "./wire/shard-key.ts";
 import { type Entry, entryOfJson } from "./values/entry.ts";
-import { errorWith, KvError } from "./values/error.ts";
+import { badArgument, errorWith, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
 import { indexPorts } from "./indexes/field-index.ts";
 import { TraceSupport } from "./requests/trace-support.ts";
@@ -107,6 +108,9 @@ import { plainView, type Transaction } from "./keys/transaction.ts";
 import type { TransactionView } from "./keys/transaction.ts";
 import { acquire } from "./locks/acquisition.ts";
 import { Series } from "./series/series.ts";
+import { Stream, type StreamOptions } from "./streams/stream.ts";
+import type { StreamPort } from "./streams/stream-pages.ts";
+import { json } from "./values/json.ts";
 import { fetchedObjects } from "./objects/fetched-data.ts";
 import type { Kind, Stub, AnyKind } from "./objects/kind.ts";
 import { KindObjects } from "./objects/kind-objects.ts";
@@ -117,6 +121,8 @@ import { isCloudflareWorker } from "./sockets/runtime.ts";
 import { TypedStore } from "./typed-store.ts";
 import type { ChangeOf, UpdateOptions } from "./keys/update.ts";
 import type { EntryVersions } from "./keys/versions.ts";
+import { transact } from "./keys/conflict-loop.ts";
+import type { ResultOf, Tx } from "./keys/tx.ts";
 import type { Change } from "./watch/change.ts";
 import { startOfWait, watch, type WatchPort, type WatchSelection } from "./watch/watch.ts";
 import { WatchStarts, type OnlyShard } from "./watch/watch-start.ts";
@@ -141,7 +147,7 @@ export type { StandardSchema } from "./values/schema.ts";
 export type { ExpiryDate } from "./values/date.ts";
 export { Entry } from "./values/entry.ts";
 export { KvError } from "./values/error.ts";
-export type { KvErrorCode, Outcome, ShardPart } from "./values/error.ts";
+export type { Duplicate, KvErrorCode, Outcome, ShardPart } from "./values/error.ts";
 export type { Integer } from "./values/integer.ts";
 export type { FieldIndex, IndexListing, IndexStatus } from "./indexes/field-index.ts";
 export type { DeletedMatches } from "./keys/delete-listed.ts";
@@ -204,6 +210,9 @@ export type {
   SeriesOptions,
   SeriesTime,
 } from "./series/series.ts";
+export type { Stream, StreamInfo, StreamOptions } from "./streams/stream.ts";
+export type { StreamBatch, StreamReadOptions } from "./streams/stream-reading.ts";
+export type { JobOutput } from "./jobs/step-outputs.ts";
 export type { Token } from "./requests/token.ts";
 export type { DeletionSelection, Selection } from "./values/selection.ts";
 export type { ShardLayout } from "./wire/shard-key.ts";
@@ -211,6 +220,7 @@ export type { Duration } from "./values/time.ts";
 export type { Condition, Operation, OperationResult, Transaction } from "./keys/transaction.ts";
 export type { AnyOperation, JobOperation, TouchOperation } from "./keys/transaction.ts";
 export type { TransactionResult } from "./keys/transaction.ts";
+export type { Tx, TxListOptions, TxPutOptions } from "./keys/tx.ts";
 export type { JoinedTransaction } from "./keys/joined-transaction.ts";
 export { TypedStore } from "./typed-store.ts";
 export type { FullTypedChange, TypedChange, TypedEntry } from "./typed-store.ts";
@@ -581,7 +591,25 @@ export class Client {
     return this.#keys.getAndDelete(key, optionsAtCall(options));
   }
 
-  /** Starts a transaction. Nothing is sent before its `commit`. `view` is for typed stores. */
+  /**
+   * Calls `act`, whose reads and writes through `tx` take effect at one instant, and resolves to its result. After a conflict,
+   * `act` runs again, so it should have no other effects. If it throws, nothing is written. Rejects with `conflict` after 100 runs.
+   */
+  async transact<R>(act: (tx: Tx) => R, options: CallOptions = {}): Promise<ResultOf<R>> {
+    const call = { signal: checkOptions("transact", options).signal };
+    if (typeof act !== "function") {
+      const detail = "`transact` takes a function, as in `kv.transact(async (tx) => …)`";
+      throw badArgument(detail, "act", { outcome: "not_applied" });
+    }
+    return transact(act, {
+      txn: () => this.txn(),
+      call,
+      closing: this.#signal,
+      commit: async (run) => run.hasOnlyReads || (await run.transaction.commit(call)).succeeded,
+    }) as never;
+  }
+
+  /** Starts a transaction that needs no read. Nothing is sent before its `commit`. `view` is for typed stores. */
   txn(): Transaction<[], [], false>;
   txn<V, E>(view: TransactionView<V, E>): Transaction<[], [], false, V, E>;
   txn(view: TransactionView<unknown, unknown> = plainView as never): unknown {
@@ -683,6 +711,21 @@ export class Client {
   jobs(name: string, codec?: CodecOrSchema<unknown>, results?: CodecOrSchema<unknown>): unknown {
     const codecs = new JobCodecs(codecsOfQueue(codec, results));
     return new Jobs(name, { port: this.#jobPort, batches: this.#jobBatches, codecs });
+  }
+
+  /** A stream of messages. It sends nothing. Without a codec, a message is any JSON. */
+  stream<T = unknown>(
+    name: string,
+    codec: CodecOrSchema<T> = json<T>(),
+    options: StreamOptions = {},
+  ): Stream<T> {
+    const port: StreamPort = {
+      requests: this.#requests,
+      txn: () => this.txn(),
+      afterWrites: (key, call) => this.#keys.afterWrites(key, call),
+      closing: this.#signal,
+    };
+    return new Stream(port, { name, codec: codecOf(codec), options });
   }
 
   #newJobPort(sharesRequests: () => boolean): Omit<JobBatchPort, "traces"> {

@@ -15,6 +15,7 @@ const derivingMethods = new Set<unknown>([
   "shardOf",
   "typed",
   "jobs",
+  "stream",
   "object",
   "remote",
   "objects",

@@ -1,12 +1,12 @@
 /** The keys under one prefix, with values of one type. */
 
 import type { Codec } from "./values/codec.ts";
-import type { Entry } from "./values/entry.ts";
+import { Entry } from "./values/entry.ts";
 import { decoded, KvError } from "./values/error.ts";
 import type { Integer } from "./values/integer.ts";
-import { FieldIndex } from "./indexes/field-index.ts";
+import { FieldIndex, indexPortOf } from "./indexes/field-index.ts";
 import type { FieldValues, IndexFields } from "./indexes/field-types.ts";
-import { indexDefinition, type IndexOptions } from "./indexes/index-parameters.ts";
+import { checkedFlag, indexDefinition, type IndexOptions } from "./indexes/index-parameters.ts";
 import {
   migrateValues,
   type MigratedValues,
@@ -36,6 +36,8 @@ import type { DeletionSelection, Selection } from "./values/selection.ts";
 import { isBounded } from "./wire/key-order.ts";
 import type { Duration } from "./values/time.ts";
 import type { Transaction } from "./keys/transaction.ts";
+import { listingOfTx, storeOfTx } from "./keys/tx.ts";
+import type { TxListOptions, TxSource, TxStore } from "./keys/tx.ts";
 import { stoppable } from "./watch/stoppable.ts";
 import type { ChangeOf, UpdateOptions } from "./keys/update.ts";
 import { versionsWith, type EntryVersions } from "./keys/versions.ts";
@@ -191,7 +193,7 @@ export class TypedStore<T> {
     return this.#client.count({ ...selection, ...this.#selected("count", selection) });
   }
 
-  /** The index of this store by one to four fields of its JSON values. This call sends nothing: see `create`. */
+  /** The index of this store by one to four fields of its JSON values. `tags[]` means the elements of an array. This call sends nothing: see `create`. */
   index<V, const Fields extends IndexFields<V>>(
     // With `T` in this signature, a store would no longer be assignable to a store of a wider type.
     this: TypedStore<V>,
@@ -311,6 +313,37 @@ export class TypedStore<T> {
       },
       entry: (entry) => this.#typed(entry),
     });
+  }
+
+  [storeOfTx](): TxStore<T> {
+    const values = this.#values;
+    return {
+      txn: this.#client.txn(),
+      keyOf: this.#keyOf,
+      // The program may change the bytes that it gets.
+      decode: (key, bytes) => decoded(key, () => values.decode(key, new Uint8Array(bytes))),
+      putOf: (key, value, old) => {
+        const { contentType } = this.#codec;
+        if (old === undefined) return { contentType, ...values.ofPut(key, value) };
+        if (old === "none") return { contentType, value: values.inPlaceOf(key, value, undefined) };
+        const bytes = values.inPlaceOf(key, value, old.value);
+        return { contentType: contentType ?? old.contentType, value: bytes };
+      },
+    };
+  }
+
+  [listingOfTx](query: Selection & TxListOptions): TxSource<TypedEntry<T>> {
+    const { prefix = "", ...bounds } = this.#selected("tx.list of a store", query);
+    const reverse = checkedFlag(query.reverse, "reverse") ?? false;
+    const selection = { ...bounds, reverse };
+    const { keys } = indexPortOf(this.#client);
+    return {
+      txn: this.#client.txn(),
+      prefix,
+      selection,
+      pages: (limit, call) => keys.list({ prefix, ...selection, limit, ...call }),
+      itemOf: (entry) => this.#typed(new Entry({ ...entry, value: entry.value.slice() })),
+    };
   }
 
   readonly #keyOf = (key: string, field = "key"): string =>

@@ -57,6 +57,12 @@ export class TypedValues<T> {
     return { value, [replacementKey]: replacement };
   }
 
+  /** The bytes that replace `stored`, with the parts that the schema hides. Throws `bad_request`. */
+  inPlaceOf(key: string, given: T, stored: Uint8Array | undefined): Uint8Array {
+    const base = this.#form.hides ? this.#readingOf(key, stored) : undefined;
+    return encoding(() => this.#form.draft(given, key)(base));
+  }
+
   /** The bytes that a condition compares. Throws `bad_request`. */
   ofCondition(key: string, given: T): Uint8Array {
     const last = this.#versions.get(key);

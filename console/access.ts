@@ -104,6 +104,10 @@ export const tabIsAdmin = async (): Promise<boolean> => (await ownRights()).admi
 export const readableBelow = async (begin: string): Promise<string[]> =>
   readablePrefixes(grantedIn(await ownRights(), chosenKeyspace()).readable, begin);
 
+/** The prefixes that cover all keys that begin with `begin` and that this tab may watch, in the chosen keyspace. */
+export const watchableBelow = async (begin: string): Promise<string[]> =>
+  readablePrefixes(grantedIn(await ownRights(), chosenKeyspace()).watchable, begin);
+
 /** Whether this tab may read all keys that begin with `prefix`, in the chosen keyspace. */
 export const tabMayRead = async (prefix: string): Promise<boolean> =>
   (await readableBelow(prefix)).includes(prefix);
@@ -151,13 +155,9 @@ function askForToken(): Promise<boolean> {
   });
 }
 
-/** Shows what the token may do, and forgets it if the person wants that. */
-export function showToken(token: OwnToken): void {
+/** Shows what the token may do, and offers to log out. */
+export function showToken(token: OwnToken, logOut: () => Promise<void>): void {
   const { name, expiresMs } = token;
-  const leave = (): void => {
-    setToken("");
-    location.reload();
-  };
   openDialog(
     name,
     h("p", `${shortRights(token)}, until ${momentText(expiresMs)}`),
@@ -165,7 +165,7 @@ export function showToken(token: OwnToken): void {
       "form.actions",
       { method: "dialog" },
       h("button", "Close"),
-      h("button", { click: leave }, "Log out"),
+      h("button", { click: () => void logOut() }, "Log out"),
     ),
   );
 }

@@ -18,8 +18,8 @@ import { discardCall } from "../client/objects/discard.ts";
 import { entryOfJson, type JsonEntry } from "../client/values/entry.ts";
 import { tabMayRead, tabMayWrite } from "./access.ts";
 import { nodeTimeMs } from "./api.ts";
-import { h, icon, nameLink, type Child, type LiveRow } from "./dom.ts";
-import { amountText, keyText, momentText, relativeText } from "./format.ts";
+import { expandable, h, icon, nameLink, type Child, type LiveRow } from "./dom.ts";
+import { amountText, keyText, linesText, momentText, relativeText, visibleText } from "./format.ts";
 import { committed, entriesFrom, entryFrom, keysFrom, pageClient } from "./listing.ts";
 import type { OpenView } from "./open-view.ts";
 import { pageLines, type TablePage } from "./paged-table.ts";
@@ -43,16 +43,18 @@ function nameOfCall({ type, name }: CallPlace): string {
   return type === "alarm" ? `alarm ${keyText(name)}` : `message ${keyText(name.slice(0, 8))}`;
 }
 
-/** The call and, below it, the error of its last try. */
+/** The call and, below it, the error of its last try. It opens to their whole texts. */
 function callCell(call: PendingCall): HTMLElement {
   const { error, isFailed, attempt } = call;
-  const href = viewAddress("key", { name: recordKey(call) });
+  const text = callText(call);
   const tries = typeof attempt === "number" ? ` (${amountText(attempt, "try", "tries")})` : "";
   return h(
     "div.call",
-    h("a.cut", { href }, valueStart({ value: callText(call) }).text),
+    expandable(valueStart({ value: text }).text, () => [
+      h("pre", linesText(typeof error === "string" ? `${text}\n\n${error}` : text)),
+    ]),
     typeof error === "string" &&
-      h("div.error", icon(isFailed ? "bad" : "warn"), keyText(error.slice(0, 300)) + tries),
+      h("div.error", icon(isFailed ? "bad" : "warn"), visibleText(error.slice(0, 300)) + tries),
   );
 }
 

@@ -4,12 +4,13 @@
  */
 
 import type { ChangeJson } from "../client/watch/watch-place.ts";
-import { h, row, searchField, setText, stacked, table } from "./dom.ts";
+import { watchableBelow } from "./access.ts";
+import { h, refresh, row, searchField, setText, stacked, table } from "./dom.ts";
 import { followChanges, type FollowedKeys } from "./follow.ts";
 import { amountText, countText, keyText, timeText } from "./format.ts";
 import type { OpenView } from "./open-view.ts";
 import { valueStart } from "./value.ts";
-import { viewAddress, go, whileVisible, type View } from "./view.ts";
+import { viewAddress, go, narrowed, whileVisible, type View } from "./view.ts";
 
 /** The page keeps this many changes. */
 const shownMax = 500;
@@ -23,7 +24,8 @@ export function changesView(view: OpenView): View {
   const following: FollowedKeys = { selection };
   const body = h("tbody");
   const frame = table("Changes", ["Time", "Change", "Key", "Value", "Revision"], body);
-  const status = h("span", { role: "status" }, waitingText);
+  const status = h("span", { role: "status", hidden: true }, waitingText);
+  const limits = h("div");
   let isPaused = false;
   /** Rows that are not shown yet, the oldest first. */
   let waiting: HTMLElement[] = [];
@@ -44,10 +46,20 @@ export function changesView(view: OpenView): View {
     const kept = waiting.length === shownMax ? " The page keeps only the newest." : "";
     setText(status, `Paused. ${amountText(waiting.length, "new change")}.${kept}`);
   };
+  const narrow = async (): Promise<void> => {
+    if (key !== null) return;
+    // If the node cannot tell the rights, the watch fails too, and reports the reason.
+    const granted = await watchableBelow(prefix).catch((): string[] => []);
+    const own = narrowed(prefix, granted, (each) => viewAddress("changes", { prefix: each }));
+    selection["prefix"] = own.prefix;
+    refresh(limits, own.remark);
+  };
   whileVisible(signal, async (visible) => {
+    await narrow();
     for await (const news of followChanges(following, visible)) {
       view.report(following, news.kind === "failed" ? news.error : null);
       status.hidden = news.kind === "failed";
+      if (news.kind === "failed") await narrow();
       if (news.kind === "changes") add(news.changes.slice(-shownMax).map(changeRow));
       if (news.kind === "missed")
         add([h("tr", h("td", { colspan: 5 }, "Changes were missed here."))]);
@@ -65,6 +77,7 @@ export function changesView(view: OpenView): View {
     title: "Changes",
     body: [
       h("div.tools", searchField("Only keys that begin with", key ?? prefix, choose), pause),
+      limits,
       h("p.quiet", status),
       frame,
     ],

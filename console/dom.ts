@@ -84,6 +84,21 @@ export function searchField(
   return h("form", { submit: send }, field);
 }
 
+/** One line that opens to more. `content` is called when it opens first, because it may be large. */
+export function expandable(summary: Child, content: () => readonly Child[]): HTMLDetailsElement {
+  const toggle = (): void => {
+    if (details.children.length === 1) details.append(h("div", ...content()));
+  };
+  const details = h("details", { toggle }, h("summary.cut", summary));
+  // Without a label, the name of a table row would lack the line.
+  details.ariaLabel = details.textContent;
+  return details;
+}
+
+/** An item of `dl.facts`. */
+export const fact = (label: string, ...text: readonly Child[]): HTMLElement =>
+  h("div", h("dt", label), h("dd", ...text));
+
 // ------------------------------------------------------------------ drawings
 
 /** Lines in a square of 16 units. */

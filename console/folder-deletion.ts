@@ -17,15 +17,15 @@ export interface FolderDeletion {
   readonly left: string | null;
 }
 
-interface FolderContent {
-  /** Each job counts once. */
+export interface FolderContent {
+  /** The keys and the jobs. */
   readonly count: number;
-  readonly hasJobs: boolean;
+  readonly jobs: number;
   readonly revisions?: number[];
 }
 
 /** A node of 1.4.0 rejects the parameter `jobs`, and has its jobs as keys. */
-async function contentOf(folder: string, signal: AbortSignal): Promise<FolderContent> {
+export async function contentOf(folder: string, signal: AbortSignal): Promise<FolderContent> {
   const [keys, all] = await Promise.all([
     countAnswer(folder, signal),
     countAnswer(folder, signal, { jobs: "true" }).catch((error: unknown) => {
@@ -33,24 +33,35 @@ async function contentOf(folder: string, signal: AbortSignal): Promise<FolderCon
       return null;
     }),
   ]);
-  return { ...(all ?? keys), hasJobs: all !== null && all.count > keys.count };
+  const whole = all ?? keys;
+  return { ...whole, jobs: Math.max(0, whole.count - keys.count) };
 }
 
-const contentText = ({ count, hasJobs }: FolderContent): string =>
-  hasJobs
-    ? `${countText(count)} ${count === 1 ? "job" : "keys and jobs"}`
-    : amountText(count, "key");
+/** Such as `1 key and 2 jobs`. */
+export function contentText({ count, jobs }: FolderContent): string {
+  const [keysText, jobsText] = [amountText(count - jobs, "key"), amountText(jobs, "job")];
+  if (jobs === 0) return keysText;
+  return jobs === count ? jobsText : `${keysText} and ${jobsText}`;
+}
 
 /** `folder` ends with a slash. Resolves to null if the user has cancelled. */
 export async function deleteFolder(
   folder: string,
   signal: AbortSignal,
 ): Promise<FolderDeletion | null> {
-  const content = await confirmedContent(folder, signal);
+  const content = await confirmedContent(
+    await contentOf(folder, signal),
+    { folder, word: keyText(folder), questionOf: (...asked) => folderQuestion(folder, ...asked) },
+    signal,
+  );
   if (content === null) return null;
   const { count: keysMax, revisions } = content;
   let deleted = 0;
-  const deletedText = (): string => contentText({ ...content, count: deleted });
+  // A response does not tell the deleted keys from the deleted jobs.
+  const deletedText = (): string =>
+    content.jobs === 0 || deleted === keysMax
+      ? contentText({ ...content, count: deleted })
+      : amountText(deleted, "key or job", "keys and jobs");
   try {
     // A request deletes on one shard only.
     for (const shard of revisions?.map((_, at) => `/shards/${at}`) ?? [""]) {
@@ -74,29 +85,45 @@ export async function deleteFolder(
   }
 }
 
-/** Asks again if the number of keys changes during the question. The third question names no number, because the number of a busy folder keeps changing. */
-async function confirmedContent(
-  folder: string,
+function folderQuestion(folder: string, content: FolderContent, isCounted: boolean): Question {
+  const action = isCounted ? `Delete ${contentText(content)}` : "Delete all keys";
+  const jobs = content.jobs > 0 ? ", and so are the jobs and schedules of the queues there" : "";
+  const text = `All keys that begin with ${keyText(folder)} are deleted${jobs}. Streams and series stay. This cannot be undone.`;
+  return { title: `${action}?`, text, action };
+}
+
+export interface Question {
+  readonly title: string;
+  readonly text: string;
+  readonly action: string;
+}
+
+interface ContentQuestion {
+  readonly folder: string;
+  /** The user has to type it at the first question. */
+  readonly word: string;
+  readonly questionOf: (content: FolderContent, isCounted: boolean) => Question;
+}
+
+/**
+ * Asks again if the number of keys changes during the question. The third question names no number, because the number of a busy
+ * folder keeps changing. Resolves to null if the user has cancelled.
+ */
+export async function confirmedContent(
+  counted: FolderContent,
+  { folder, word, questionOf }: ContentQuestion,
   signal: AbortSignal,
 ): Promise<FolderContent | null> {
-  let content = await contentOf(folder, signal);
-  const scope = (): string => {
-    const jobs = content.hasJobs ? ", and so are the jobs and schedules of the queues there" : "";
-    return `All keys that begin with ${keyText(folder)} are deleted${jobs}. This cannot be undone.`;
-  };
+  let content = counted;
   for (const isFirst of [true, false]) {
-    const action = `Delete ${contentText(content)}`;
-    const question = isFirst
-      ? { text: scope(), word: keyText(folder) }
-      : { text: `The number of keys has changed, so nothing was deleted. ${scope()}` };
-    if (!(await confirmed({ title: `${action}?`, action, ...question }))) return null;
+    const question = questionOf(content, true);
+    const text = `The number of keys has changed, so nothing was deleted. ${question.text}`;
+    if (!(await confirmed({ ...question, ...(isFirst ? { word } : { text }) }))) return null;
     const asked = content;
     content = await contentOf(folder, signal);
     if (contentText(content) === contentText(asked)) return content;
   }
-  const text = `The number of keys keeps changing, and is ${countText(content.count)} now. ${scope()}`;
-  const action = "Delete all keys";
-  return (await confirmed({ title: `${action}?`, text, action }))
-    ? { ...content, count: Infinity }
-    : null;
+  const question = questionOf(content, false);
+  const text = `The number of keys keeps changing, and is ${countText(content.count)} now. ${question.text}`;
+  return (await confirmed({ ...question, text })) ? { ...content, count: Infinity } : null;
 }

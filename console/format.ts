@@ -6,12 +6,19 @@ export const countText = (count: number): string => count.toLocaleString();
 export const amountText = (count: number, noun: string, plural = `${noun}s`): string =>
   `${countText(count)} ${count === 1 ? noun : plural}`;
 
-/** A key with its invisible characters, such as a line end or a change of the writing direction, as `\u{202e}`. */
+const escaped = (character: string): string => `\\u{${character.codePointAt(0)?.toString(16)}}`;
+
+/** A text with its invisible characters, such as a line end or a change of the writing direction, as `\u{202e}`. */
+export const visibleText = (text: string): string =>
+  text.replace(/[\p{Cc}\p{Zl}\p{Zp}]|(?![\u200c\u200d])\p{Cf}/gu, escaped) || "(empty)";
+
+/** A key or a name, as in `visibleText`. A space at the start or the end of a segment is invisible too. */
 export const keyText = (key: string): string =>
-  key.replace(
-    /[\p{Cc}\p{Zl}\p{Zp}]|(?![\u200c\u200d])\p{Cf}/gu,
-    (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`,
-  ) || "(empty)";
+  visibleText(key).replace(/(?<=^|\/)\s|\s(?=$|\/)/g, escaped);
+
+/** A text of several lines, such as an error with its stack. Other invisible characters are as in `visibleText`. */
+export const linesText = (text: string): string =>
+  text.replaceAll(/[^\S\n]/g, " ").replaceAll(/.+/g, visibleText);
 
 type Units = readonly (readonly [unit: string, size: number])[];
 

@@ -12,15 +12,16 @@ import { KeyTable } from "./key-table.ts";
 import { dataPath } from "./keyspace-choice.ts";
 import type { ListedKeys } from "./listing.ts";
 import type { OpenView } from "./open-view.ts";
-import { go, note } from "./view.ts";
+import { go, note, viewAddress } from "./view.ts";
 
 const pageRows = 100;
 
 /** The parameters that name an index, in an address and in a request. */
-const parametersOf = ({ prefix, fields, flat }: IndexStatus): QueryParameters => ({
+const parametersOf = ({ prefix, fields, flat, unique }: IndexStatus): QueryParameters => ({
   prefix,
   fields: fields.join(),
   flat: flat ? "true" : null,
+  unique: unique ? "true" : null,
 });
 
 const isChosen = (index: IndexStatus, query: URLSearchParams): boolean =>
@@ -39,7 +40,8 @@ export function indexSelector({ query, signal }: OpenView, folder: string): HTML
   const field = h("select", { "aria-label": "Index", hidden: true }, h("option", "By key"));
   const offer = (indexes: readonly IndexStatus[]): void => {
     for (const index of indexes) {
-      const name = `${index.prefix} by ${index.fields.join(", ")}${index.flat ? " (flat)" : ""}`;
+      const traits = `${index.flat ? " (flat)" : ""}${index.unique ? " (unique)" : ""}`;
+      const name = `${index.prefix} by ${index.fields.join(", ")}${traits}`;
       field.append(h("option", { selected: isChosen(index, query) }, keyText(name)));
     }
     field.hidden = indexes.length === 0;
@@ -71,13 +73,28 @@ export function indexedKeys(view: OpenView, folder: string): HTMLElement {
 
 function unreadyNote(index: IndexStatus | undefined): HTMLElement {
   if (index === undefined) return note("warn", "There is no such index that you may read.");
-  const { state, entries, builtThrough, paused } = index;
+  const { state, entries, builtThrough, paused, blocked } = index;
+  if (blocked !== undefined) return blockedNote(blocked);
   if (state === "incomplete")
     return note("warn", "A shard lacks this index. Create or delete the index again.");
   const place = builtThrough ? `, up to ${keyText(builtThrough)}` : "";
-  const progress = `Building the index: ${amountText(entries, "key")} so far${place}.`;
+  const amount = amountText(entries, arrayAt(index) < 0 ? "key" : "element");
+  const progress = `Building the index: ${amount} so far${place}.`;
   return paused ? note("warn", `${progress} The build waits for space.`) : note("info", progress);
 }
+
+function blockedNote({ key, holder }: NonNullable<IndexStatus["blocked"]>): HTMLElement {
+  const link = (name: string) => h("a", { href: viewAddress("key", { name }) }, keyText(name));
+  const reason = holder
+    ? [" has the same values as ", link(holder)]
+    : [" has too many elements or levels"];
+  const advice = ". Correct the value, and create the index again.";
+  return note("warn", "The build is blocked: ", link(key), ...reason, advice);
+}
+
+/** The position of the field with `[]`, or -1. */
+const arrayAt = ({ fields }: IndexStatus): number =>
+  fields.findIndex((path) => path.includes("[]"));
 
 function queryForm({ query }: OpenView, index: IndexStatus): HTMLElement {
   const input = (label: string, name: string): HTMLElement =>
@@ -127,6 +144,12 @@ function matches(view: OpenView, index: IndexStatus): HTMLElement {
   const selection = selectionIn(query, index);
   if (selection === null)
     return note("bad", "Fill in the fields from the first one, without a gap.");
+  const listAt = arrayAt(index);
+  if (listAt >= 0 && !query.get(`equals${listAt}`))
+    return note(
+      "info",
+      `Enter one element of ${keyText(index.fields[listAt] ?? "")} to find its keys.`,
+    );
   const ask = <Result>(more: QueryParameters): Promise<Result> => {
     const parameters = { ...parametersOf(index), ...selection, ...more };
     const path = withQuery(dataPath("/v1/indexes/rows"), parameters);

@@ -1,53 +1,194 @@
-/** The steps of one job, and what it waits for. */
+/** The steps and the children of one job. The last cell of a row opens to the whole result, or to the errors. */
 
-import { summariesOf } from "../client/wire/step-records.ts";
-import { codeOf } from "./api.ts";
-import { h, type LiveRow } from "./dom.ts";
-import { keyText, momentText } from "./format.ts";
-import type { OpenView } from "./open-view.ts";
-import { pagedTable, pageLines, type TablePage } from "./paged-table.ts";
-import { stepsOfJob } from "./queue-jobs.ts";
-import { valueStart } from "./value.ts";
-import { trail, viewAddress, type View } from "./view.ts";
+import {
+  childrenMax,
+  placeText,
+  summariesOf,
+  type StepProblem,
+  type StepRecord,
+  type StepSummary,
+} from "../client/wire/step-records.ts";
+import { expandable, h, nameCell, type Child, type LiveRow } from "./dom.ts";
+import { linesText, momentText, timeText } from "./format.ts";
+import { idCell } from "./job-parts.ts";
+import { listTable } from "./paged-table.ts";
+import type { JobSteps, JobValue } from "./queue-jobs.ts";
+import { valuePanel } from "./value-panel.ts";
+import { valueIn, valueStart } from "./value.ts";
 
-export function jobStepsView(view: OpenView, queue: string, id: string): View {
-  const read = async (cursor: string | undefined, visible: AbortSignal): Promise<TablePage> => {
-    const found = await stepsOfJob(queue, id, visible).catch((error: unknown) => {
-      if (codeOf(error) !== "not_found") throw error;
-      return null;
-    });
-    if (found === null) return { lines: [], remark: "This job has ended, or was never added." };
-    const steps = summariesOf(found.records, found.wallMs, momentText).toReversed();
-    const [start, end] = [Number(cursor ?? 0), Number(cursor ?? 0) + pageLines];
-    const lines = steps
-      .slice(start, end)
-      .map(({ kind, name, state, storedMs, value }): LiveRow => [
-        `${kind} ${name}`,
-        h("span.name", keyText(name)),
-        kind,
-        state,
-        storedMs === undefined ? "" : momentText(storedMs),
-        value === undefined ? "" : h("div.cut", valueStart({ value }).text),
-      ]);
-    return { lines, cursor: end < steps.length ? String(end) : undefined };
-  };
-  const columns = ["Name", "Kind", "State", "Since", "Value"];
-  const empty = "This job has no steps.";
-  return {
-    title: id,
-    heading: trail(
-      [
-        ["Queues", viewAddress("queues")],
-        [queue, viewAddress("queues", { name: queue })],
-      ],
-      id,
+type ShownTable<Data> = readonly [element: HTMLElement, show: (data: Data) => void];
+
+const resultPanel = (name: string, result: JobValue): HTMLElement =>
+  valuePanel(name, valueIn(result), `Result of ${name}`);
+
+// ------------------------------------------------------------------ steps
+
+interface Step extends StepSummary {
+  /** The failed tries, the oldest first. */
+  readonly tries: readonly StepRecord[];
+}
+
+function stepsIn({ records, wallMs }: JobSteps): Step[] {
+  const tries = new Map<string, StepRecord[]>();
+  for (const record of records) {
+    if (record.kind === "try") tries.set(record.name, [...(tries.get(record.name) ?? []), record]);
+  }
+  return summariesOf(records, wallMs, momentText)
+    .map((step) => ({ ...step, tries: tries.get(step.name) ?? [] }))
+    .toReversed();
+}
+
+/** The form in which a worker stores the last error of a step (`client/jobs/step-errors.ts`). */
+interface StoredError {
+  readonly value?: unknown;
+  readonly fields?: Readonly<Record<string, unknown>>;
+  readonly cause?: StoredError;
+  readonly errors?: readonly StoredError[];
+}
+
+function linesOfError({ value, fields, cause, errors = [] }: StoredError): string[] {
+  if (fields === undefined) return [JSON.stringify(value) ?? "undefined"];
+  const { name, message, stack, ...others } = fields;
+  const frames = String(stack)
+    .split("\n")
+    .filter((line) => /^\s+at /.test(line));
+  return [
+    [name, message].filter((part) => typeof part === "string").join(": "),
+    ...Object.entries(others).map(([field, each]) => `    ${field}: ${JSON.stringify(each)}`),
+    ...frames,
+    ...[...(cause ? [cause] : []), ...errors].map(
+      (inner) => `caused by ${linesOfError(inner).join("\n")}`,
     ),
-    body: [
-      pagedTable(view, { label: "Steps", columns, empty, read }),
-      h(
-        "p.quiet",
-        "The newest step comes first. A step appears when it is stored, and not while it runs.",
-      ),
-    ],
+  ];
+}
+
+/** Only the last try of a step has its causes and its stack. */
+function errorOfTry({ error = "", value, untilMs }: StepRecord): string {
+  if (value === undefined || untilMs !== undefined) return error;
+  try {
+    return linesOfError(JSON.parse(value) as StoredError).join("\n");
+  } catch {
+    // A program may have written anything into a record.
+    return `${error}\n${value}`;
+  }
+}
+
+const tryParts = (failed: StepRecord, at: number): Child[] => [
+  h("p.quiet", `Try ${at + 1} failed at ${timeText(failed.storedMs ?? 0)}`),
+  h("pre.bad", linesText(errorOfTry(failed))),
+];
+
+/** `opened` has the names of the open steps, because a further try replaces the cell. */
+function outcomeCell({ name, state, value, tries }: Step, opened: Set<string>): Child {
+  const hasFailed = tries.length > 0 && state !== "done";
+  const result = hasFailed || value === undefined ? undefined : { value };
+  if (result === undefined && tries.length === 0) return null;
+  const start = hasFailed
+    ? h("span.bad", valueStart({ value: tries.at(-1)?.error ?? "" }).text)
+    : result === undefined
+      ? h("span.quiet", "no result")
+      : valueStart(result).text;
+  const cell = expandable(start, () => [
+    result && resultPanel(name, result),
+    ...tries.flatMap(tryParts),
+  ]);
+  cell.open = opened.has(name);
+  cell.addEventListener("toggle", () => (cell.open ? opened.add(name) : opened.delete(name)));
+  return cell;
+}
+
+export function stepsTable(): ShownTable<JobSteps> {
+  const opened = new Set<string>();
+  const lineOf = (step: Step): LiveRow => {
+    const { kind, name, state, storedMs, value, tries } = step;
+    return [
+      `${kind} ${storedMs} ${tries.length} ${value?.length} ${name}`,
+      nameCell(name),
+      kind,
+      h("div.state", state, state === "done" && tries.length > 0 && ` in try ${tries.length + 1}`),
+      storedMs !== undefined && momentText(storedMs),
+      () => outcomeCell(step, opened),
+    ];
   };
+  const columns = ["Name", "Kind", "State", "Since", "Result"];
+  const [table, show] = listTable({ label: "Steps", columns }, lineOf);
+  return [h("div.steps", table), (steps) => show(stepsIn(steps))];
+}
+
+// ------------------------------------------------------------------ children
+
+interface ChildJob {
+  /** The name of the call that has added the child, and its position there. */
+  readonly name: string;
+  readonly at: number;
+  /** Missing if a node of 1.4.0 has added the child. */
+  readonly queue: string | undefined;
+  readonly id: string | undefined;
+  readonly end: StepRecord | undefined;
+}
+
+/** The open children come first, and then those without a result. */
+function childrenIn(records: readonly StepRecord[]): ChildJob[] {
+  const byPlace = new Map(records.map((record) => [placeText(record), record]));
+  const rank = ({ end }: ChildJob): number => (end === undefined ? 0 : end.problem ? 1 : 2);
+  return records
+    .filter(({ kind }) => kind === "children")
+    .flatMap(({ name, at: first, count = 0, queue, ids }) =>
+      Array.from({ length: Math.min(count, childrenMax) }, (_, nth) => {
+        const at = first + nth;
+        const end = byPlace.get(placeText({ kind: "child", name, at }));
+        return { name, at, queue, id: ids?.[nth], end };
+      }),
+    )
+    .sort((a, b) => rank(a) - rank(b));
+}
+
+const problemTexts: Readonly<Record<StepProblem, string>> = {
+  failed: "failed",
+  lost: "failed, because its lease has ended",
+  cancelled: "cancelled",
+  timeout: "timed out",
+  too_large: "finished, but its result is too large",
+  unstored: "finished, but its result is lost",
+};
+
+function endCell({ name, at, end }: ChildJob): Child {
+  if (end?.error !== undefined) {
+    const text = linesText(end.error);
+    return expandable(h("span.bad", valueStart({ value: end.error }).text), () => [
+      h("pre.bad", text),
+    ]);
+  }
+  if (end === undefined || (end.value ?? end.valueBase64) === undefined) return null;
+  const result = end as JobValue;
+  return expandable(valueStart(result).text, () => [resultPanel(`${name} ${at}`, result)]);
+}
+
+/** `readable` has prefixes of keys. A child in another queue gets no link. */
+export function childrenTable(): ShownTable<JobSteps & { readonly readable: readonly string[] }> {
+  let prefixes: readonly string[] = [];
+  const lineOf = (child: ChildJob): LiveRow => {
+    const { name, at, queue, id, end } = child;
+    const isReadable = queue !== undefined && prefixes.some((own) => `${queue}/`.startsWith(own));
+    return [
+      `${id} ${at} ${end !== undefined} ${name}`,
+      id !== undefined && isReadable ? idCell(queue, { id }) : nameCell(id ?? "unknown"),
+      nameCell(queue ?? "unknown"),
+      nameCell(`${name} [${at}]`),
+      h(
+        "div.state",
+        end === undefined ? "open" : end.problem ? problemTexts[end.problem] : "finished",
+      ),
+      () => endCell(child),
+    ];
+  };
+  const columns = ["Job", "Queue", "Added by", "State", "Result"];
+  const [table, show] = listTable({ label: "Children", columns }, lineOf);
+  return [
+    h("div.steps", table),
+    ({ records, readable }) => {
+      prefixes = readable;
+      show(childrenIn(records));
+    },
+  ];
 }

@@ -2,7 +2,7 @@
 
 import type { JsonEntry } from "../client/values/entry.ts";
 import { tabMayWrite } from "./access.ts";
-import { h, refresh, replace, type Child } from "./dom.ts";
+import { fact, h, refresh, replace, type Child } from "./dom.ts";
 import { draftAt, draftPlace } from "./draft.ts";
 import { editor, type SavedValue } from "./editor.ts";
 import { bytesText, countText, keyText, leftText, momentText, timeText } from "./format.ts";
@@ -138,7 +138,6 @@ function currentKey(view: OpenView, key: string): Child[] {
 
 /** A key of the past has no time left. */
 function facts(row: JsonEntry, isCurrent: boolean): Child[] {
-  const fact = (label: string, text: Child): HTMLElement => h("div", h("dt", label), h("dd", text));
   return [
     fact("Revision", countText(row.revision)),
     fact("Size", bytesText(valueSize(row))),

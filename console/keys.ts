@@ -10,7 +10,7 @@ import { amountText, countText, keyText, timeText } from "./format.ts";
 import { indexedKeys, indexSelector } from "./indexes.ts";
 import { KeyTable, type KeyOrFolder } from "./key-table.ts";
 import { dataPath } from "./keyspace-choice.ts";
-import { keysFrom, onlyKey } from "./listing.ts";
+import { keysAndJobsFrom, keysFrom, onlyKey } from "./listing.ts";
 import { tellError, tellInNextView, type OpenView } from "./open-view.ts";
 import { go, note, trail, viewAddress, type View } from "./view.ts";
 
@@ -129,6 +129,7 @@ interface FolderContent {
   readonly hasMore: boolean;
   readonly onlyShard?: number | undefined;
   readonly isDeletable: boolean;
+  readonly hasOnlyJobs?: boolean;
 }
 
 function listing(view: OpenView, prefix: string): HTMLElement {
@@ -141,6 +142,8 @@ function listing(view: OpenView, prefix: string): HTMLElement {
   const selection = { prefix, delimiter: "/", limit: String(pageRows), ...when };
   let pages = 1;
 
+  const hasJobs = async (signal: AbortSignal): Promise<boolean> =>
+    (await keysAndJobsFrom({ prefix, limit: "1", ...when }, signal)).rows.length > 0;
   const read = async (signal: AbortSignal): Promise<FolderContent> => {
     // Without the rights, the view still shows the keys.
     const granted = await readableBelow(prefix).catch((): string[] => []);
@@ -155,16 +158,20 @@ function listing(view: OpenView, prefix: string): HTMLElement {
       items.push(...found.rows, ...(found.prefixes ?? []).map(asFolder));
       items.sort((a, b) => compareAsNodes(a.key, b.key));
       ({ cursor } = found);
-      if (cursor === undefined || page >= pages)
-        return { items, hasMore: cursor !== undefined, onlyShard: found.onlyShard, isDeletable };
+      if (cursor !== undefined && page < pages) continue;
+      const hasOnlyJobs = items.length === 0 && !revision && (await hasJobs(signal));
+      const { onlyShard } = found;
+      return { items, hasMore: cursor !== undefined, onlyShard, isDeletable, hasOnlyJobs };
     }
   };
-  const show = ({ items, hasMore, onlyShard, isDeletable }: FolderContent): void => {
+  const show = (content: FolderContent): void => {
+    const { items, hasMore, onlyShard, isDeletable, hasOnlyJobs = false } = content;
+    const isEmpty = items.length === 0 && !hasOnlyJobs;
     list.show(items, selection);
     refresh(past, ...pastNotes(view, onlyShard));
-    setText(status, items.length === 0 ? "There are no keys here." : "");
+    refresh(status, isEmpty && "There are no keys here.", hasOnlyJobs && onlyJobs(prefix));
     more.hidden = !hasMore;
-    remove.hidden = !isDeletable || items.length === 0;
+    remove.hidden = !isDeletable || isEmpty;
   };
   const failed = (error: unknown): void =>
     refresh(status, codeOf(error) === "no_leader" && oldData(prefix));
@@ -213,6 +220,18 @@ function deleteButton(view: OpenView, folder: string): HTMLElement {
   const button = h("button.danger", { hidden: true, click }, "Delete folder…");
   return button;
 }
+
+/** The name of a queue has no slash at its end. */
+const onlyJobs = (prefix: string): HTMLElement =>
+  h(
+    "span",
+    "There are only jobs here. ",
+    h(
+      "a",
+      { href: viewAddress("queues", { begin: prefix.replace(/\/$/, "") }) },
+      "Show the queues",
+    ),
+  );
 
 const oldData = (folder: string): HTMLElement =>
   h(

@@ -87,7 +87,7 @@ export function locksView(view: OpenView): View {
     const items = all.slice(0, shownMax);
     const releasable = await Promise.all(items.map((held) => mayRelease(held, signal)));
     const hasMore = all.length > shownMax || pages.some((page) => page.hasMore);
-    return { kind, items, releasable, hasMore };
+    return { kind, items, releasable, hasMore, isPartial: !readable.includes(prefix) };
   };
 
   view.follow({
@@ -101,17 +101,17 @@ export function locksView(view: OpenView): View {
     },
     show: ([heldLocks, heldElections, listed]) => {
       const known = listed?.items ?? [];
-      for (const { kind, items, releasable, hasMore } of [heldLocks, heldElections]) {
+      for (const { kind, items, releasable, ...extent } of [heldLocks, heldElections]) {
         const rows = items.map((held, at): LiveRow => [
           `${held.name} ${held.token}`,
           ...heldCells(kind, held, known),
           () => releasable[at] && releaseButton(view, kind, held),
         ]);
-        (kind === "lock" ? showLocks : showElections)(rows, hasMore);
+        (kind === "lock" ? showLocks : showElections)(rows, extent);
       }
       if (listed === null) return;
       const rows = known.slice(0, shownMax).map((lease) => leaseRow(view, lease));
-      showLeases(rows, listed.hasMore || known.length > shownMax);
+      showLeases(rows, { hasMore: listed.hasMore || known.length > shownMax, isPartial: false });
     },
   });
   const filter = (text: string): void => go("locks", { prefix: text });
@@ -119,16 +119,23 @@ export function locksView(view: OpenView): View {
   return { title: "Locks", body: [tools, locks, elections, leases] };
 }
 
+interface Extent {
+  readonly hasMore: boolean;
+  /** The token may read only some of the names. */
+  readonly isPartial: boolean;
+}
+
 /** A table that is hidden until it is shown first. */
 function section(title: string, columns: readonly string[]) {
   const [frame, showRows] = liveTable(title, ...columns, "");
   const status = h("p.quiet");
   const element = h("div", { hidden: true }, title !== "Locks" && h("h2", title), frame, status);
-  const show = (rows: readonly LiveRow[], hasMore: boolean): void => {
+  const show = (rows: readonly LiveRow[], { hasMore, isPartial }: Extent): void => {
     showRows(rows);
     stacked(frame);
     const more = hasMore ? `The first ${shownMax} are shown.` : "";
-    setText(status, rows.length === 0 ? `There are no ${title.toLowerCase()} now.` : more);
+    const none = `There are no ${title.toLowerCase()} now${isPartial ? " that this token may read" : ""}.`;
+    setText(status, rows.length === 0 ? none : more);
     element.hidden = false;
   };
   return [element, show] as const;

@@ -14,6 +14,7 @@
  *   keyspaces.ts replicas on nodes (`shard-grid.ts`)        keyspace-choice.ts  the keyspace of the views of data
  *   objects.ts   kinds and their objects (`object.ts`)      calls.ts     their alarms and messages
  *   queues.ts    queues and their jobs (`queue-jobs.ts`)    queue-search.ts  finds the queues among all keys
+ *   job.ts       one job (`job-steps.ts`)                   job-groups.ts  the jobs that hold up groups
  *   listing.ts   reads keys                                 preview.ts   the start of values in a list
  *   open-view.ts how views read, refresh and act            paged-table.ts  pages of a list
  *   view.ts      what the views share                       dom.ts       elements, charts, tables
@@ -32,7 +33,7 @@ import {
   type OwnToken,
   type TokenRights,
 } from "./access.ts";
-import { askNode, listenToRequests, sleep } from "./api.ts";
+import { askNode, listenToRequests, setToken, sleep } from "./api.ts";
 import { changesView } from "./changes.ts";
 import { clusterView, otherNodes } from "./cluster.ts";
 import { h, icon, replace, row, setAttribute } from "./dom.ts";
@@ -53,6 +54,7 @@ import { versionsView } from "./versions.ts";
 import {
   viewAddress,
   closeDialogs,
+  confirmed,
   errorNote,
   note,
   go,
@@ -202,9 +204,11 @@ addEventListener("hashchange", () => {
   if (document.activeElement !== selector) heading.focus({ preventScroll: true });
 });
 
-addEventListener("beforeunload", (event) => {
+function askBeforeUnload(event: Event): void {
   if (hasDrafts() || hasUnsavedTokens()) event.preventDefault();
-});
+}
+
+addEventListener("beforeunload", askBeforeUnload);
 
 // ------------------------------------------------------------------ a node that does not answer
 
@@ -243,10 +247,27 @@ async function refused(): Promise<void> {
   open();
 }
 
+/** The reload discards all that the tab has, so the next user finds nothing. */
+async function logOut(): Promise<void> {
+  const text = [
+    hasDrafts() && "Your unsaved changes are discarded.",
+    hasUnsavedTokens() && "The tokens that you have made are not shown again.",
+  ]
+    .filter(Boolean)
+    .join(" ");
+  if (text !== "" && !(await confirmed({ title: "Log out?", text, action: "Log out" }))) return;
+  removeEventListener("beforeunload", askBeforeUnload);
+  setToken("");
+  location.reload();
+}
+
 function offer(token: OwnToken | null): void {
   rights = rightsOfOwn(token);
   showTabs();
-  replace(account, token && h("button.plain", { click: () => showToken(token) }, token.name));
+  replace(
+    account,
+    token && h("button.plain", { click: () => showToken(token, logOut) }, token.name),
+  );
   if (location.hash === "") tabs.find(({ link }) => !link.hidden)?.link.click();
 }
 

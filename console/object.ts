@@ -8,14 +8,15 @@ import { tabMayWrite } from "./access.ts";
 import { nodeTimeMs } from "./api.ts";
 import { callColumns, callsOfObject } from "./calls.ts";
 import { h, nameLink, replace, searchField, setText, type LiveRow } from "./dom.ts";
-import { amountText, countText, keyText } from "./format.ts";
-import { countAnswer, entryFrom, keysFrom, onlyKey, pageClient } from "./listing.ts";
+import { confirmedContent, contentOf, contentText, type FolderContent } from "./folder-deletion.ts";
+import { countText, keyText } from "./format.ts";
+import { entryFrom, keysFrom, onlyKey, pageClient } from "./listing.ts";
 import type { OpenView } from "./open-view.ts";
 import { pagedTable, pageLines, type TablePage } from "./paged-table.ts";
 import { PreviewReader } from "./preview.ts";
 import { valuePanel } from "./value-panel.ts";
 import { valueIn } from "./value.ts";
-import { confirmed, go, trail, viewAddress, type View } from "./view.ts";
+import { go, trail, viewAddress, type View } from "./view.ts";
 
 const callTables = {
   alarm: "Alarms",
@@ -27,6 +28,17 @@ const callTables = {
 /** Whether the key has the form of a state. The key of another program may have it too. */
 export const isObjectState = (entry: JsonEntry | undefined): boolean =>
   entry?.contentType === "application/json" && looksLikeState(entry.value ?? "");
+
+/** A service reads a state whatever its content type is. */
+function isReadAsState(entry: JsonEntry | undefined): boolean {
+  if (entry?.value === undefined || !looksLikeState(entry.value)) return false;
+  try {
+    JSON.parse(entry.value);
+    return true;
+  } catch {
+    return isObjectState(entry);
+  }
+}
 
 export function objectView(view: OpenView, kind: string, id: string): View {
   const { query, signal } = view;
@@ -85,6 +97,7 @@ function statePanel(view: OpenView, kind: string, id: string): HTMLElement {
     askToDelete(kind, id, view.signal),
   );
   remove.classList.add("danger");
+  remove.hidden = true;
   // The page that began the deletion may be closed, and perhaps no service runs.
   const finish = view.button("Finish deleting", keyText(key), async () => {
     while (!(await purgeSlice(pageClient(view.signal), kind, id)));
@@ -100,16 +113,19 @@ function statePanel(view: OpenView, kind: string, id: string): HTMLElement {
   };
   const show = ({ entry, isWritable }: Awaited<ReturnType<typeof read>>): void => {
     const isLiving = entry !== undefined && entry.value !== tombstone;
-    if (entry !== shown) replace(panel, isLiving && valuePanel(key, valueIn(entry)));
+    if (entry !== shown) {
+      replace(panel, isLiving && valuePanel(key, valueIn(entry)));
+      remove.hidden = !isReadAsState(entry);
+    }
     shown = entry;
-    remove.hidden = !isObjectState(entry);
     finish.hidden = entry?.value !== tombstone;
     actions.hidden = !isWritable || (remove.hidden && finish.hidden);
     const absent =
       entry === undefined
         ? "This object has no stored state."
         : "This object is deleted. Its rows and alarms are being removed.";
-    setText(status, isLiving ? "" : absent);
+    const foreign = "This key has no JSON object, so it is not an object. Delete it under Keys.";
+    setText(status, isLiving ? (remove.hidden ? foreign : "") : absent);
   };
   view.follow({ read, show });
   return h("div", panel, status, actions);
@@ -117,12 +133,16 @@ function statePanel(view: OpenView, kind: string, id: string): HTMLElement {
 
 async function askToDelete(kind: string, id: string, signal: AbortSignal) {
   const name = keyText(`${kind}/${id}`);
-  const { count, revisions } = await countAnswer(`${kind}/${id}/`, signal);
-  if (revisions !== undefined)
+  const folder = `${kind}/${id}/`;
+  const content = await contentOf(folder, signal);
+  if (content.revisions !== undefined)
     throw new Error(`the key ${name} is not an object, because its folder is on several shards`);
-  const rows = `${amountText(count, "key")} below ${name}/`;
-  const text = `Its state, its alarms and ${rows} are deleted. This cannot be undone.`;
-  if (!(await confirmed({ title: `Delete ${name}?`, text, action: "Delete", word: keyText(id) })))
+  const questionOf = (present: FolderContent, isCounted: boolean) => {
+    const rows = `${isCounted ? contentText(present) : "all keys"} below ${name}/`;
+    const text = `Its state, its alarms and ${rows} are deleted. This cannot be undone.`;
+    return { title: `Delete ${name}?`, text, action: "Delete" };
+  };
+  if (!(await confirmedContent(content, { folder, word: keyText(id), questionOf }, signal)))
     return null;
   await deleteObject(pageClient(signal), { kind, id, nowMs: nodeTimeMs() });
   return `Deleted ${name}.`;

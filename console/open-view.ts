@@ -44,7 +44,7 @@ interface PartState {
  * A change. It resolves to the sentence that tells its success, to false if its subject has changed since it was shown, and to
  * null if there is nothing to tell.
  */
-export type Action = () => Promise<string | false | null>;
+export type Action = () => Promise<string | HTMLElement | false | null>;
 
 let resultArea: HTMLElement | undefined;
 

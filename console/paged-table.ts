@@ -23,10 +23,34 @@ export interface PagedList {
   readonly read: (cursor: string | undefined, signal: AbortSignal) => Promise<TablePage>;
 }
 
-export function pagedTable(
-  view: OpenView,
-  { label, columns, empty, read }: PagedList,
-): HTMLElement {
+export function pagedTable(view: OpenView, list: PagedList): HTMLElement {
+  const { element, cursor, show } = pagesOf(list, () => look());
+  const look = view.follow({ read: (signal) => list.read(cursor(), signal), show });
+  return element;
+}
+
+/** A table of a list that its view has read whole, and a function that shows the present list. */
+export function listTable<Item>(
+  list: Omit<PagedList, "read">,
+  lineOf: (item: Item) => LiveRow,
+): readonly [element: HTMLElement, show: (items: readonly Item[]) => void] {
+  let items: readonly Item[] = [];
+  const draw = (): void => {
+    const start = Number(pages.cursor() ?? 0);
+    const end = start + pageLines;
+    const cursor = end < items.length ? String(end) : undefined;
+    pages.show({ lines: items.slice(start, end).map(lineOf), cursor });
+  };
+  const pages = pagesOf(list, async () => draw());
+  const show = (present: readonly Item[]): void => {
+    items = present;
+    draw();
+  };
+  return [pages.element, show];
+}
+
+/** `turned` has to show the page of the new cursor. */
+function pagesOf({ label, columns, empty }: Omit<PagedList, "read">, turned: () => Promise<void>) {
   const [frame, showLines] = liveTable(label, ...columns);
   const heading = h("h2", { hidden: true }, label);
   const status = h("div.status");
@@ -36,7 +60,7 @@ export function pagedTable(
   const turner = (text: string, to: () => readonly string[]): HTMLButtonElement => {
     const click = async (): Promise<void> => {
       cursors = to();
-      await look();
+      await turned();
       if (frame.getBoundingClientRect().top < 0) frame.scrollIntoView();
     };
     return h("button", { "aria-label": `${text} page of ${label}`, click }, text);
@@ -55,8 +79,7 @@ export function pagedTable(
     const none = pager.hidden ? (empty ?? "") : "This page is empty.";
     setText(status, remark ?? (lines.length === 0 ? none : ""));
   };
-  const look = view.follow({ read: (signal) => read(cursors.at(-1), signal), show });
-  return h("div", heading, frame, status, pager);
+  return { element: h("div", heading, frame, status, pager), cursor: () => cursors.at(-1), show };
 }
 
 /** Links of which one is chosen, each with an element for a number. */

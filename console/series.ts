@@ -1,13 +1,14 @@
 /** Numbers over time: a chart for each series that begins with a prefix. */
 
 import type { SeriesData } from "../client/series/series.ts";
+import { readableBelow } from "./access.ts";
 import { askNode, withQuery } from "./api.ts";
-import { h, replace, searchField, setText } from "./dom.ts";
+import { h, refresh, replace, searchField, setText } from "./dom.ts";
 import { chartOf, valueOf } from "./figures/chart.ts";
 import { averageText, keyText, momentText, numberText } from "./format.ts";
 import { dataPath } from "./keyspace-choice.ts";
 import type { OpenView } from "./open-view.ts";
-import { go, viewAddress, type View } from "./view.ts";
+import { go, narrowed, viewAddress, type View } from "./view.ts";
 
 /** The answer to `GET /v1/series?names`. */
 interface Names {
@@ -34,17 +35,20 @@ export function seriesView(view: OpenView): View {
   const from = query.get("from") ?? "-1h";
   const charts = h("dl.tiles.charts");
   const status = h("p.quiet");
-  const next = h("div.actions");
+  const [limits, next] = [h("div"), h("div.actions")];
   const choices = Object.entries(ranges).map(([each, text]) => {
     const click = (): void => go("series", { prefix, cursor, from: each });
     return h("button", { click, "aria-pressed": String(each === from) }, text);
   });
   const find = (text: string): void => go("series", { prefix: text, from });
   const read = async (visible: AbortSignal) => {
+    const own = narrowed(prefix ?? "", await readableBelow(prefix ?? ""), (each) =>
+      viewAddress("series", { prefix: each, from }),
+    );
     const page = withQuery(dataPath("/v1/series"), {
       names: "true",
       limit: pageCharts,
-      prefix,
+      prefix: own.prefix,
       cursor,
     });
     const found = await askNode<Names>(page, { signal: visible });
@@ -54,9 +58,11 @@ export function seriesView(view: OpenView): View {
     };
     // A request reads the series of one shard only.
     const groups = found.revisions ? found.names.map((name) => [name]) : [found.names];
-    return { found, answers: found.names.length === 0 ? [] : await Promise.all(groups.map(ask)) };
+    const answers = found.names.length === 0 ? [] : await Promise.all(groups.map(ask));
+    return { found, answers, remark: own.remark };
   };
-  const show = ({ found, answers }: Awaited<ReturnType<typeof read>>): void => {
+  const show = ({ found, answers, remark }: Awaited<ReturnType<typeof read>>): void => {
+    refresh(limits, remark);
     const [first] = answers;
     replace(charts, ...found.names.map((name, at) => first && chart(name, answers[at] ?? first)));
     const range = first && `${momentText(first.from)} to ${momentText(first.to)}`;
@@ -76,6 +82,7 @@ export function seriesView(view: OpenView): View {
         searchField("Only series that begin with", prefix ?? "", find),
         h("div.bar", h("div", { role: "group", "aria-label": "Time" }, ...choices)),
       ),
+      limits,
       status,
       charts,
       next,

@@ -1,22 +1,31 @@
 /** A value in one of its forms, with buttons to choose another form, to copy it and to download it. */
 
 import { textOf } from "../client/values/bytes.ts";
-import { h, replace, scrolling } from "./dom.ts";
+import { h, replace, scrolling, type Child } from "./dom.ts";
 import { bytesText } from "./format.ts";
 import { tell } from "./open-view.ts";
-import { dump, formatted, formsOf, textIn, type Form } from "./value.ts";
+import { dump, formatted, formsOf, textIn, type Form, type Piece } from "./value.ts";
 import { note } from "./view.ts";
 
 /** More is shown on request, because a browser is slow with very long texts. */
 const shownBytes = 64 << 10;
 
+/** Each piece with a colour is an element, and an argument of a call. */
+const colouredPiecesMax = 20_000;
+
+function coloured(pieces: readonly Piece[]): Child[] {
+  if (pieces.length > colouredPiecesMax) return [pieces.map(([, text]) => text).join("")];
+  return pieces.map(([kind, text]) => (kind === "" ? text : h("span", { class: kind }, text)));
+}
+
 /** The form that the person has chosen last. */
 let chosen: Form | null = null;
 
-export function valuePanel(key: string, value: Uint8Array): HTMLElement {
+/** `key` names the file of a download. */
+export function valuePanel(key: string, value: Uint8Array, label = "Value"): HTMLElement {
   const text = textIn(value);
   const forms = formsOf(text);
-  const pre = h("pre", scrolling("Value"));
+  const pre = h("pre", scrolling(label));
   const rest = h("button", { click: () => show(Infinity) }, `Show all ${bytesText(value.length)}`);
   const buttons = forms.map((form) => {
     const choose = (): void => {
@@ -37,12 +46,7 @@ export function valuePanel(key: string, value: Uint8Array): HTMLElement {
     pre.className = form;
     if (value.length === 0) replace(pre, h("span.quiet", "The value is empty."));
     else if (form !== "JSON") replace(pre, form === "Text" ? textOf(part) : dump(part));
-    else {
-      const pieces = formatted(text ?? "").map(([kind, piece]) =>
-        kind === "" ? piece : h("span", { class: kind }, piece),
-      );
-      replace(pre, ...pieces);
-    }
+    else replace(pre, ...coloured(formatted(text ?? "")));
   };
   show(shownBytes);
 

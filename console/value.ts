@@ -2,7 +2,7 @@
 
 import { bytesOf, bytesOfBase64, strictTextOf } from "../client/values/bytes.ts";
 import type { JsonEntry } from "../client/values/entry.ts";
-import { keyText } from "./format.ts";
+import { visibleText } from "./format.ts";
 
 export type Form = "JSON" | "Text" | "Bytes";
 
@@ -50,7 +50,7 @@ export function valueStart({ value = "", valueBase64 }: Partial<JsonEntry>): {
   const characters = Array.from(head.replaceAll(/[\t\n\r ]+/g, " "));
   const rest = characters.length > startCharacters || head !== value ? "…" : "";
   return {
-    text: keyText(characters.slice(0, startCharacters).join("")) + rest,
+    text: visibleText(characters.slice(0, startCharacters).join("")) + rest,
     isText: value !== "",
   };
 }

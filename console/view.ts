@@ -57,6 +57,22 @@ export function note(
   return h("div.note", { role }, icon(tone), h("div", ...text));
 }
 
+/**
+ * For a view that shows one prefix at a time. `granted` has the prefixes of the token below `asked`. If they do not cover `asked`, the
+ * view shows the first one, and the note links to the others.
+ */
+export function narrowed(
+  asked: string,
+  granted: readonly string[],
+  addressOf: (prefix: string) => string,
+): { readonly prefix: string; readonly remark: Child } {
+  const [prefix = asked, ...others] = granted;
+  const links = others.flatMap((each) => [" ", h("a", { href: addressOf(each) }, keyText(each))]);
+  const more = others.length > 0 && " Its other prefixes:";
+  const text = `This view shows only ${keyText(prefix)}, because the token is limited.`;
+  return { prefix, remark: prefix !== asked && note("info", text, more, ...links) };
+}
+
 export const sentence = (text: string): string =>
   `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 

@@ -143,8 +143,12 @@ const defaults = {
   responseWaitMs: 3_000,
   /** While reads wait for room, a client that reads nothing of its response for this time is disconnected. */
   responseStallMs: 5_000,
-  /** Maximum watchers on this node, including reads that wait for a change. */
-  watchersMax: 1_250,
+  /** Maximum watchers on this node, including reads that wait for a change. Readers of streams leave a fifth of the places free. */
+  watchersMax: 8_000,
+  /** Maximum time for which a long poll of a stream waits for a message. */
+  streamPollMs: 15_000,
+  /** Maximum bytes in one page of a stream. One append is always returned. */
+  streamPageBytesMax: 1 << 20,
   /** Maximum changes that this node keeps in memory for watchers. */
   watchChangesMax: 65_536,
   /** Maximum bytes of the changes that this node keeps in memory for watchers. */

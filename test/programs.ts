@@ -10,6 +10,7 @@
  * - `program`: `--redis FILE`, `--etcd FILE`, and `--packages DIR` with the npm packages `ioredis` and `etcd3`
  * - `jobs`: `redis-server` or `--redis FILE`, and `--packages DIR` with the npm packages `bullmq` and `ioredis`
  * - `steps`: PostgreSQL, and `--packages DIR` with the npm package `@dbos-inc/dbos-sdk`
+ * - `streams`: `--packages DIR` with the npm package `@durable-streams/server`
  * - `keyspaces`: a C compiler, `cc`, and Linux with root, which limits the processor time of each node
  * - `capacity`: Linux with root
  * - `disks`: `cc`, `mkfs.ext4`, and Linux with root, `/dev/fuse` and loop devices. `--etcd FILE` is optional
@@ -118,6 +119,18 @@ const bench: Record<string, Program> = {
   steps: {
     summary: "steps of jobs that one program stores, beside DBOS on PostgreSQL",
     command: ["node", "test/bench/jobs/steps.ts"],
+  },
+  transactions: {
+    summary: "transfers with transact beside PostgreSQL, and the cost of unique puts and of tags",
+    command: ["node", "test/bench/transactions.ts"],
+  },
+  streams: {
+    summary: "appends, deliveries and the memory of readers, beside @durable-streams/server",
+    command: ["node", "test/bench/streams/compare.ts"],
+  },
+  interfaces: {
+    summary: "keys and jobs through the library, HTTP, the prompt and the commands, fresh and warm",
+    command: ["node", "test/bench/interfaces.ts"],
   },
   "job-costs": {
     summary: "a queue with many idle workers, delayed jobs or groups, and its memory",

@@ -25,6 +25,7 @@ import {
   type Page,
 } from "../keys/listing.ts";
 import { plainView } from "../keys/transaction.ts";
+import { listingOfTx, type TxListOptions, type TxSource } from "../keys/tx.ts";
 import { abortedBy } from "../requests/limit.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import {
@@ -54,8 +55,13 @@ import { coveredEntries, firstMismatch, type FieldCheck } from "./stored-fields.
 
 export interface IndexStatus extends IndexDefinition {
   /** `incomplete`: a shard lacks the index, because `create` or `drop` was interrupted. Repeat either. */
-  readonly state: "building" | "ready" | "dropping" | "incomplete";
-  /** The number of indexed keys. It may include keys that were just deleted. */
+  readonly state: "building" | "ready" | "blocked" | "dropping" | "incomplete";
+  /**
+   * The whole key at which a blocked build waits for the next `create`. `holder` is the key with equal values. Without
+   * `holder`, the value has too many elements or levels.
+   */
+  readonly blocked?: { readonly key: string; readonly holder?: string };
+  /** The number of indexed keys, or of their elements in an index of an array. It may include keys that were just deleted. */
   readonly entries: number;
   /** The number of keys that are left out, because their values are not JSON objects. */
   readonly skipped: number;
@@ -141,6 +147,8 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
    * Creates the index unless it exists, and waits until it is ready, without a time limit. `signal` ends the wait, but not the
    * build. It needs the right `admin`, or `read` if the index exists. It rejects with `no_space` if the build pauses.
    *
+   * If a stored key blocks the build, it rejects with `duplicate` or `too_large`. Correct the key, and call it again as admin.
+   *
    * Before it creates an index, it reads all keys. If one stores a field otherwise than it is read, it rejects with `conflict`,
    * and names the `migrateAll` that repairs the keys.
    */
@@ -150,10 +158,11 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     await this.#checkStored({ signal }).catch((error: unknown) => {
       throw KvError.is(error) ? error.withOutcome("not_applied") : error;
     });
-    const { created, state } = await this.#change("PUT", signal);
+    const { created, ...status } = await this.#change("PUT", signal);
     if (typeof created !== "boolean") throw notOfNode("unknown");
     try {
-      if (waits && state !== "ready") await this.#untilReady(signal);
+      throwIfBlocked(status, this.#definition);
+      if (waits && status["state"] !== "ready") await this.#untilReady(signal);
     } catch (error) {
       throw KvError.is(error) ? errorWith(error, { outcome: "unknown" }) : error;
     }
@@ -183,6 +192,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
       if (signal.aborted) throw abortedBy(signal);
       const status = await this.status({ signal });
       if (status?.state === "ready") return;
+      throwIfBlocked(status, this.#definition);
       if (status?.paused !== undefined) {
         const advice = "free space, raise the quota, or drop the index";
         throw new KvError("no_space", `the build of the index waits for space; ${advice}`);
@@ -210,14 +220,17 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
   /** Resolves to undefined if the index does not exist, or if the token may not read its whole prefix. */
   async status(options: CallOptions = {}): Promise<IndexStatus | undefined> {
     checkOptions("index.status", options);
-    const { prefix, fields, flat } = this.#definition;
+    const { prefix, fields, flat, unique = false } = this.#definition;
     const path = `/v1/indexes${queryText({ prefix })}`;
     const reply = await this.#port.read({ path }, options);
     const { indexes } = jsonOf(reply);
     if (!Array.isArray(indexes)) throw notOfNode();
     const same = (indexes as IndexStatus[]).filter(
       (each) =>
-        each.prefix === prefix && each.flat === flat && String(each.fields) === String(fields),
+        each.prefix === prefix &&
+        each.flat === flat &&
+        (each.unique ?? false) === unique &&
+        String(each.fields) === String(fields),
     );
     // An index can be created again while the nodes still remove its predecessor.
     return same.find(({ state }) => state !== "dropping") ?? same[0];
@@ -278,6 +291,21 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     });
   }
 
+  [listingOfTx](query: IndexSelection<Values> & TxListOptions): TxSource<Item> {
+    const given: GivenQuery = optionsAtCall(checkOptions("tx.list of an index", query));
+    const source = this.#source(given);
+    const { prefix = "", fields = "", cursor: _, ...asJson } = source.parameters;
+    const parts = Object.entries(asJson).map(([name, json]) => [name, json && JSON.parse(json)]);
+    const page = this.#pageOptions(given);
+    return {
+      txn: this.#port.keys.txn(plainView),
+      prefix,
+      selection: { ...Object.fromEntries(parts), fields: fields.split(","), reverse: page.reverse },
+      pages: (limit, call) => this.#port.keys.list({ ...page, limit, ...call }, source),
+      itemOf: (entry) => this.#view(entry, {}),
+    };
+  }
+
   #pages(query: GivenQuery, { keysOnly = false, once = query.once } = {}) {
     const filter =
       checkedFlag(once, "once") === false ? undefined : filterOfRepeats(this.#definition);
@@ -301,6 +329,23 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     const cursor = query.cursor ?? undefined;
     return { path: "/v1/indexes/rows", parameters: { ...selection, cursor } };
   }
+}
+
+function throwIfBlocked(
+  status: Partial<IndexStatus> | undefined,
+  { prefix, fields }: IndexDefinition,
+): void {
+  if (status?.blocked === undefined) return;
+  const { key, holder } = status.blocked;
+  const detail = (reason: string): string =>
+    `the build of the index ${prefix || '""'} ${fields.join()} has stopped at ${JSON.stringify(key)}, because ${reason}; correct the value, and call \`create\` again as admin`;
+  if (holder === undefined)
+    throw new KvError("too_large", detail("its value has too many elements or levels"), { key });
+  const duplicate = { prefix, fields: [...fields], key, holder };
+  throw new KvError("duplicate", detail(`${JSON.stringify(holder)} has the same values`), {
+    key,
+    duplicate,
+  });
 }
 
 type GivenQuery = GivenSelection & IndexListOptions;

@@ -9,13 +9,17 @@ import { textAfterPrefix } from "../wire/key-order.ts";
 export interface IndexOptions {
   /** Leave out the keys with a slash after the prefix. Default: false. */
   readonly flat?: boolean | undefined;
+  /** The nodes reject a write that would give two keys equal values, with `duplicate`. Null equals nothing. Default: false. */
+  readonly unique?: boolean | undefined;
 }
 
-/** These three identify an index. */
+/** These properties identify an index. */
 export interface IndexDefinition {
   readonly prefix: string;
   readonly fields: readonly string[];
   readonly flat: boolean;
+  /** Missing unless the index is unique. */
+  readonly unique?: boolean;
 }
 
 /** A program without types may pass anything. */
@@ -33,12 +37,17 @@ export function indexDefinition(
   fields: unknown,
   options: IndexOptions,
 ): IndexDefinition {
-  const { flat } = checkOptions("index", options);
+  const { flat, unique } = checkOptions("index", options);
   if (!Array.isArray(fields) || fields.length === 0 || !Array.from(fields).every(isPath)) {
     const advice = 'use an array of paths without commas, such as ["team", "address.city"]';
     throw badArgument(`\`fields\` is invalid; ${advice}`, "fields");
   }
-  return { prefix, fields: [...(fields as string[])], flat: checkedFlag(flat, "flat") ?? false };
+  return {
+    prefix,
+    fields: [...(fields as string[])],
+    flat: checkedFlag(flat, "flat") ?? false,
+    ...(checkedFlag(unique, "unique") === true && { unique: true }),
+  };
 }
 
 const isPath = (path: unknown): boolean => typeof path === "string" && /^[^,]+$/.test(path);
@@ -48,10 +57,16 @@ export function checkedFlag(value: unknown, field: string): boolean | undefined 
   throw badArgument(`\`${field}\` is not a boolean; use true or false`, field);
 }
 
-export const definitionParameters = ({ prefix, fields, flat }: IndexDefinition): Parameters => ({
+export const definitionParameters = ({
+  prefix,
+  fields,
+  flat,
+  unique,
+}: IndexDefinition): Parameters => ({
   prefix,
   fields: fields.join(","),
   flat: flat ? "true" : undefined,
+  unique: unique === true ? "true" : undefined,
 });
 
 export function fieldParameters(selection: GivenSelection): Parameters {

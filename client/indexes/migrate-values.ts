@@ -11,7 +11,7 @@ import { indexDefinition, type IndexOptions } from "./index-parameters.ts";
 import { coveredEntries } from "./stored-fields.ts";
 import { TypedFields } from "./typed-fields.ts";
 
-export interface MigrateValuesOptions extends IndexOptions, CallOptions {
+export interface MigrateValuesOptions extends Pick<IndexOptions, "flat">, CallOptions {
   /** Begin after this key, which is without the prefix of the store. */
   readonly after?: string | undefined;
 }

@@ -58,17 +58,33 @@ export function indexedJsonIn(bytes: Uint8Array): unknown {
   return Array.isArray(json) && json.length === 3 && json[0] === "kv:version" ? json[2] : json;
 }
 
-/** The part at a path such as `address.city`, after `toJSON`. */
-export function fieldAt(whole: unknown, field: string): unknown {
+/** The part at a path such as `address.city`, after `toJSON`. The empty path is the whole. */
+function partAt(whole: unknown, path: string): unknown {
   let part = contentOf(whole);
-  for (const name of field.split("."))
+  for (const name of path === "" ? [] : path.split("."))
     part = hasFields(part) ? contentOf(partOf(part, name)) : undefined;
   return part;
 }
 
-/** The value that an index has for a field. */
+/** The part at a field, or for `orders[].sku` the parts of all elements. Undefined if the array, or each element, lacks it. */
+export function fieldAt(whole: unknown, field: string): unknown {
+  const [path = "", ofElement] = field.split(/\[\]\.?/);
+  const part = partAt(whole, path);
+  if (ofElement === undefined) return part;
+  // A lone value counts as one element.
+  const parts = (Array.isArray(part) ? part : [part]).map((each) => partAt(each, ofElement));
+  return parts.length > 0 && parts.every((each) => each === undefined) ? undefined : parts;
+}
+
+/** The value that an index has for a field. For an array, it is a text that is equal for equal sets of elements. */
 export function indexedAt(whole: unknown, field: string): FieldValue {
   const part = fieldAt(whole, field);
+  if (!field.includes("[]")) return indexedFormOf(part);
+  const elements = ((part ?? []) as unknown[]).map(indexedFormOf).filter((each) => each !== null);
+  return [...new Set(elements.map((each) => JSON.stringify(each)))].sort().join();
+}
+
+function indexedFormOf(part: unknown): FieldValue {
   if (typeof part === "bigint") return Number(part);
   const isIndexed = typeof part === "string" || typeof part === "boolean" || Number.isFinite(part);
   return isIndexed ? (part as FieldValue) : null;

@@ -99,9 +99,11 @@ export class TypedFields<T> {
     if (differing.length === 0) return { read, shown: value, missed: [] };
     const shown = reading === null ? value : bytesOf(reading.shownText);
     const shownJson = indexedJsonIn(shown);
-    const missed = differing.filter(
-      (field) => fieldAt(shownJson, field) !== indexedAt(stored, field),
-    );
+    const missed = differing.filter((field) => {
+      const part = fieldAt(shownJson, field);
+      const isList = part !== undefined && field.includes("[]");
+      return (isList ? indexedAt(shownJson, field) : part) !== indexedAt(stored, field);
+    });
     return { read, shown, missed };
   }
 
@@ -134,8 +136,21 @@ interface Part {
 function withField({ stored, shown, drops }: Part, [name, ...rest]: Path): unknown {
   if (name === undefined || !hasFields(stored))
     return drops || lostPlaceOf(stored, shown) === null ? shown : undefined;
-  const part = withField({ stored: partOf(stored, name), shown: partOf(shown, name), drops }, rest);
-  return part === undefined ? undefined : { ...stored, [name]: part };
+  const own = name.replace("[]", "");
+  const inner = { stored: partOf(stored, own), shown: partOf(shown, own), drops };
+  const part = own === name ? withField(inner, rest) : withElements(inner, rest);
+  return part === undefined ? undefined : { ...stored, [own]: part };
+}
+
+/** Does what `withField` does, for each element. An element that cannot be repaired stays, so that the field is still missed. */
+function withElements(list: Part, path: Path): unknown {
+  const { stored, shown, drops } = list;
+  if (!Array.isArray(stored) || !Array.isArray(shown) || stored.length !== shown.length)
+    return withField(list, path);
+  return stored.map((element: unknown, at) => {
+    const repaired = withField({ stored: element, shown: shown[at], drops }, path);
+    return repaired === undefined ? element : repaired;
+  });
 }
 
 /** Whether a repair has changed no read. A part that differs between two reads of the old value, such as a random default, does not count. */

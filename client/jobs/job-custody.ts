@@ -12,6 +12,7 @@
  * That needs no deadline: leases pause while the cluster is down, and the token makes a late try harmless.
  */
 
+import type { Transaction } from "../keys/transaction.ts";
 import { Lease, renewNow } from "../locks/lease.ts";
 import { LastCommit } from "./last-commit.ts";
 import { jsonPost } from "../requests/request-parts.ts";
@@ -20,7 +21,8 @@ import { isOutage, KvError, type KvErrorFields } from "../values/error.ts";
 import { elapsedMs, thisMoment, type Moment } from "../values/time.ts";
 import { AttemptCount } from "./attempt-count.ts";
 import { reasonOf } from "./failure-reason.ts";
-import type { HeldJob, JobPort } from "./job-port.ts";
+import { queueOfPath, type HeldJob, type JobPort } from "./job-port.ts";
+import type { JobProgress } from "./job-progress.ts";
 import { JobToken, type TokenCall } from "./job-token.ts";
 import type { LateResult } from "./late-result.ts";
 import { outlastOutages, type Patience } from "./outages.ts";
@@ -80,6 +82,8 @@ export class JobCustody {
   finishWithoutResult: { readonly response: unknown } | null = null;
   /** Set if a handler has the job, and may return its result after the finish. */
   lateResult: LateResult | null = null;
+  /** Null until the program reports progress. */
+  progress: JobProgress | null = null;
   readonly attempts: AttemptCount;
   readonly #token: JobToken;
   readonly #lease: Lease;
@@ -208,9 +212,20 @@ export class JobCustody {
     return outlastOutages(() => this.#token.inOrder(send), patience);
   }
 
+  /** Tries once to send a request that does not end the job. A later ending waits for it. */
+  withToken<T>(call: TokenCall<T>): Promise<T> {
+    return this.#token.inOrder(call);
+  }
+
+  /** Starts a transaction whose condition is that the job has this token. */
+  whenHeld(token: string): Transaction<[], [], true> {
+    return this.port.txn().when({ queue: queueOfPath(this.held.path), token } as never);
+  }
+
   /** Sends nothing if `tryToEnd` has ended the job. If no node responds, `settle` sends `again`. */
   async end(call: TokenCall, again: TokenCall = call): Promise<void> {
     this.#checkTimeout();
+    this.progress?.flush();
     this.drop();
     this.#ending = { call: again, sent: this.#sendEnding(call) };
     await this.#ending.sent;
@@ -225,6 +240,7 @@ export class JobCustody {
   /** `hasEnded` tells from the result of `call` whether the job has ended. Without it, each result ends the job. */
   async tryToEnd<T>(call: TokenCall<T>, hasEnded?: (result: T) => boolean): Promise<T> {
     this.#checkHeld();
+    this.progress?.flush();
     const trying = this.#token.inOrder((token) => this.#try(call, token, hasEnded));
     this.#trying = trying;
     try {
@@ -280,6 +296,7 @@ export class JobCustody {
   /** Stops the renewals, and sends nothing. */
   drop(): void {
     if (this.#phase === "held") this.#phase = "dropped";
+    this.progress?.stop();
     void this.#lease.end();
   }
 

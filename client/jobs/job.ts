@@ -1,6 +1,8 @@
 /** A job that this client has taken. The client renews its lease until the job is finished or given back. */
 
 import { parseJson } from "../wire/users-json.ts";
+import { transact } from "../keys/conflict-loop.ts";
+import type { ResultOf, Tx } from "../keys/tx.ts";
 import {
   keyspaceOfCommit,
   prepareCommit,
@@ -23,6 +25,9 @@ export interface FinishOptions<R = unknown> {
   /** The result of the job. It is ignored unless the job was added with `keepResult`. */
   readonly result?: R;
 }
+
+/** The return type of the function that `commit` takes. */
+export type CommitResult<R> = R | Tx | void | Promise<R | Tx | void>;
 
 export interface GiveBackOptions {
   /** The job is due again after this time. Default: the next pause in `retry`, or none with `tried: false`. */
@@ -154,6 +159,14 @@ export class Job<T = Uint8Array, R = unknown> {
   }
 
   /**
+   * Runs `act` as `kv.transact` does, and finishes the job in the same commit. So its writes count once, however often the job runs,
+   * and a conflict costs no attempt. The result of `act` is the result of the job.
+   */
+  commit<V extends CommitResult<R>>(
+    act: (tx: Tx) => V,
+    options?: CallOptions,
+  ): Promise<ResultOf<V>>;
+  /**
    * Commits a transaction of `txn()`, and finishes the job together with the operations of `do`. So these count once, however
    * often the job runs. If a condition is not met, the operations of `otherwise` are executed, and this client still has the job.
    * The attempt fails if a handler returns after a commit that has written nothing. Otherwise, `work` finishes the job.
@@ -161,24 +174,48 @@ export class Job<T = Uint8Array, R = unknown> {
    * Rejects with `conflict` and writes nothing if the job is lost. After the outcome `unknown`, this client no longer has the
    * job: the job is finished and the transaction is executed, or the job returns to its queue.
    */
-  async commit<Done extends CommitVerdict>(
+  commit<Done extends CommitVerdict>(
     transaction: PreparableCommit<Done>,
+    options?: FinishOptions<R> & CallOptions,
+  ): Promise<Done>;
+  async commit(
+    transaction: PreparableCommit<CommitVerdict> | ((tx: Tx) => unknown),
     options: FinishOptions<R> & CallOptions = {},
-  ): Promise<Done> {
-    const { commits } = this.#custody;
+  ): Promise<unknown> {
+    const { commits, port } = this.#custody;
     commits.onCall();
+    if (typeof transaction === "function") {
+      if (options?.result !== undefined) {
+        const detail = "the function of `commit` returns the result; leave out `result`";
+        throw badArgument(detail, "result", { outcome: "not_applied" });
+      }
+      const call = { signal: checkOptions("transact", options).signal };
+      return transact(transaction, {
+        ...{ txn: port.txn, call, closing: port.closing },
+        commit: async (run, result) =>
+          (await this.#commit(run.transaction, { ...call, result })).succeeded,
+      });
+    }
     const { result, signal } = checkOptions("job.commit", options);
     if (
       typeof (transaction as Partial<typeof transaction> | null)?.[prepareCommit] !== "function"
     ) {
-      const detail = "`transaction` is not a transaction; use `kv.txn().do(…)` without `commit()`";
+      const detail =
+        "`transaction` is not a transaction; use a function, or `kv.txn().do(…)` without `commit()`";
       throw badArgument(detail, "transaction", { outcome: "not_applied" });
     }
+    return this.#commit(transaction, { result, signal });
+  }
+
+  #commit<Done extends CommitVerdict>(
+    transaction: PreparableCommit<Done>,
+    { result, signal }: Omit<CommitTerms, "codecs">,
+  ): Promise<Done> {
     return this.#custody.tryToEnd(
       committing(this.#custody, transaction, { codecs: this.#codecs, result, signal }),
       (done) => {
         const { succeeded } = done;
-        commits.onResponse(done);
+        this.#custody.commits.onResponse(done);
         if (succeeded && result === undefined)
           this.#custody.finishWithoutResult = { response: done };
         return succeeded;

@@ -1,15 +1,13 @@
 /** The job that a handler of `work` gets. It adds the steps (`job-steps.ts`) in a class of its own, because programs imitate the type `Job`. */
 
-import type {
-  AnyOperation,
-  CommitVerdict,
-  Condition,
-  PreparableCommit,
-  TouchOperation,
-} from "../keys/transaction.ts";
+import type { CommitVerdict, PreparableCommit } from "../keys/transaction.ts";
+import type { ResultOf, Tx } from "../keys/tx.ts";
 import type { CarriedOnly, JsonOf, NotInferred } from "../values/json-types.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import type { CallOptions } from "../requests/options.ts";
+import type { Stream } from "../streams/stream.ts";
+import { encoding } from "../values/forms.ts";
+import { json } from "../values/json.ts";
 import { badArgument, decoded } from "../values/error.ts";
 import { attempt } from "../values/attempt.ts";
 import { checkOf, isSchema, type StandardSchema } from "../values/schema.ts";
@@ -24,23 +22,20 @@ import {
 } from "./child-jobs.ts";
 import type { JobCodecs } from "./job-codecs.ts";
 import type { JobCustody } from "./job-custody.ts";
+import { JobProgress } from "./job-progress.ts";
 import type { JobSteps } from "./job-steps.ts";
 import type { Call } from "./open-calls.ts";
 import type { TokenCall } from "./job-token.ts";
-import { Job, type FinishOptions, type GiveBackOptions } from "./job.ts";
+import { Job, type CommitResult, type FinishOptions, type GiveBackOptions } from "./job.ts";
 import type { Jobs } from "./jobs.ts";
 import { attemptStep, runningStep } from "./step-attempts.ts";
 import { errorOfJson, type ErrorClass } from "./step-errors.ts";
+import type { JobOutput } from "./step-outputs.ts";
 import { checkName, deadlineOf, stepOptionsOf, valueOfJson } from "./step-values.ts";
 import { awaitSignal, sleep } from "./step-waits.ts";
 
-/** The writes of a step. They commit together with its result. */
-export interface StepTransaction {
-  when(...conditions: readonly Condition[]): this;
-  do(...operations: readonly (AnyOperation | TouchOperation)[]): this;
-  /** Appends the conditions and operations of a transaction, such as one of a typed store, or `queue.adding(value)`. */
-  and(part: PreparableCommit<unknown>): this;
-}
+/** The reads and writes of a step. They commit together with its result. */
+export type StepTransaction = Tx;
 
 /** A step that returns its transaction, as `(txn) => txn.do(…)` does, has no result. */
 type StepResult<V> = [V] extends [never]
@@ -128,16 +123,16 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
   }
 
   /**
-   * Calls `run` unless the job has a result of this name, and resolves to that result as JSON has carried it. The operations on
-   * `txn` commit with the result, exactly once. Other effects of `run` happen at least once.
+   * Calls `run` unless the job has a result of this name, and resolves to that result as JSON has carried it. The reads and
+   * writes of `tx` commit with the result, exactly once. Other effects of `run` happen at least once.
    *
    * If `run` throws, it is retried after the pauses of `retry`. The step rejects with a copy of the last error, in every run. That
-   * is a `StepFailed` unless the class is built in or in `expect`. If a condition is not met, `run` is repeated without using an
+   * is a `StepFailed` unless the class is built in or in `expect`. After a conflict, `run` is repeated without using an
    * attempt. The job fails if the result is not JSON, or has more than 256 KiB.
    */
   step<V>(
     name: string,
-    run: ((txn: StepTransaction) => V) & CarriedOnly<Exclude<Awaited<V>, StepTransaction>>,
+    run: ((tx: Tx) => V) & CarriedOnly<Exclude<Awaited<V>, Tx>>,
     options?: StepOptions,
   ): Promise<StepResult<Awaited<V>>> {
     return this.#call(name, (steps, handlerRun) => {
@@ -224,6 +219,29 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
     });
   }
 
+  /**
+   * Empties a stream, or creates it, for the running step to write. The step waits for the writes, and its commit closes the
+   * stream. If the step fails for good, the stream is deleted. Rejects with `conflict` if another writer has used the stream.
+   */
+  output<Message>(stream: Stream<Message>): Promise<JobOutput<Message>> {
+    const detail =
+      "`output` needs a step, whose commit closes the stream; call it first in `job.step(name, async () => …)`";
+    return (
+      this.#runningStep?.outputs.open(stream) ??
+      Promise.reject(badArgument(detail, "job", { outcome: "not_applied" }))
+    );
+  }
+
+  /**
+   * Stores a value for `progress` of the queue, at most twice a second, and once more when the run ends. The newest value wins.
+   * Throws `bad_request` if the value is not JSON.
+   */
+  progress(value: unknown): void {
+    const { custody } = this.#parts;
+    const bytes = encoding(() => json().encode(value));
+    (custody.progress ??= new JobProgress(custody)).set(bytes);
+  }
+
   /** Calls `cleanUp` when this run ends in any way, also by a suspension, which runs no `finally`. The last function runs first. */
   defer(cleanUp: () => unknown): void {
     if (typeof cleanUp !== "function")
@@ -235,11 +253,16 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
     return this.#afterSteps(() => super.finish(options));
   }
 
+  override commit<V extends CommitResult<R>>(
+    act: (tx: Tx) => V,
+    options?: CallOptions,
+  ): Promise<ResultOf<V>>;
   override commit<Done extends CommitVerdict>(
     transaction: PreparableCommit<Done>,
     options?: FinishOptions<R> & CallOptions,
-  ): Promise<Done> {
-    return this.#afterSteps(() => super.commit(transaction, options));
+  ): Promise<Done>;
+  override commit(given: unknown, options?: CallOptions): Promise<unknown> {
+    return this.#afterSteps(() => super.commit(given as PreparableCommit<CommitVerdict>, options));
   }
 
   override giveBack(options?: GiveBackOptions): Promise<void> {
@@ -252,6 +275,7 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
   }
 
   override fail(reason?: unknown): Promise<void> {
+    void this.#runningStep?.outputs.discard();
     return this.#givingUp((steps) =>
       steps?.failed.thrown.size
         ? steps.endAfterReopen(() => super.fail(reason))

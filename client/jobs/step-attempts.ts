@@ -6,19 +6,20 @@
  */
 
 import { repeatOnConflict } from "../keys/conflict-loop.ts";
-import type { Transaction } from "../keys/transaction.ts";
+import type { TxRun } from "../keys/tx-run.ts";
+import type { Tx } from "../keys/tx.ts";
 import { contextVariable, type ContextVariable } from "../values/call-context.ts";
-import { KvError } from "../values/error.ts";
 import type { WorkSpans } from "../values/traces.ts";
 import { reasonOf } from "./failure-reason.ts";
 import type { JobSteps } from "./job-steps.ts";
 import type { Call } from "./open-calls.ts";
 import { jsonOfError, type ErrorClass } from "./step-errors.ts";
+import { StepOutputs } from "./step-outputs.ts";
 import { unmet } from "./step-store.ts";
-import { jsonOfValue, withinStep } from "./step-values.ts";
+import { jsonOfValue } from "./step-values.ts";
 
 export interface StepTerms {
-  readonly run: (txn: never) => unknown;
+  readonly run: (tx: Tx) => unknown;
   /** Undefined for the pauses of the job. */
   readonly retryMs: readonly number[] | undefined;
   readonly expect: readonly ErrorClass[];
@@ -30,6 +31,7 @@ export interface StepTerms {
 interface RunningStep {
   readonly steps: JobSteps;
   readonly call: Call;
+  readonly outputs: StepOutputs;
   /** Undefined if there is no limit. */
   readonly attemptsLeft: number | undefined;
 }
@@ -51,27 +53,34 @@ export async function attemptStep(steps: JobSteps, call: Call, terms: StepTerms)
   const old = history.timeOf({ kind: "step", name: call.name, at: 0 });
   if (old !== undefined)
     return steps.wait(call, { untilMs: Infinity, endedMs: () => old, isOld: true });
+  const { custody, patience } = steps;
+  const outputs = new StepOutputs({ custody, patience, step: call.name, onError: terms.onError });
   for (;;) {
     const tries = history.triesOf(call.name);
     const untilMs = tries.at(-1)?.untilMs;
-    if (untilMs !== undefined) await steps.wait(call, { untilMs });
+    if (untilMs !== undefined) {
+      outputs.recall(tries.at(-1)?.value);
+      await steps.wait(call, { untilMs });
+    }
     const attemptsLeft = attemptsLeftOf(steps, tries.length, terms);
-    const failure = await attemptOnce({ steps, call, attemptsLeft }, terms);
+    const failure = await attemptOnce({ steps, call, outputs, attemptsLeft }, terms);
     if (failure === null) return;
     const { error } = failure;
     const isLast =
       attemptsLeft === 0 ||
       terms.expect.some((each) => error instanceof each) ||
+      outputs.areEnded(error) ||
       // An inner step has used up its attempts, and would only repeat its error.
       steps.failed.thrown.has(error) ||
       steps.abandonedSteps >= abandonedStepsMax;
     if (!isLast && !store.isOrdered) return steps.interrupt({ kind: "error", error });
     if (!isLast && !store.hasRead) await steps.read();
+    if (isLast) await outputs.discard();
     const pauseMs = (terms.retryMs ?? store.retryMs)?.[tries.length] ?? pauseMsDefault;
     await steps.write({
       ...{ kind: "try", ...steps.fieldsOf(call, isLast), at: history.freeAt },
       error: reasonOf(error).error.slice(0, errorUnitsMax),
-      value: isLast ? jsonOfError(error, terms.expect) : undefined,
+      value: isLast ? jsonOfError(error, terms.expect) : outputs.json,
       untilMs: isLast ? undefined : Math.ceil(store.latestMs) + pauseMs,
     });
     if (isLast) return;
@@ -91,39 +100,40 @@ function attemptsLeftOf(steps: JobSteps, tries: number, { retryMs }: StepTerms) 
 
 /** Null if the step is stored. */
 async function attemptOnce(running: RunningStep, { run, spans }: StepTerms): Promise<Failure> {
-  const { steps, call } = running;
+  const { steps, call, outputs } = running;
   const { port, signal } = steps.custody;
   const name = JSON.stringify(call.name);
-  const runAndCommit = async (): Promise<Transaction<[], [], false> | null> => {
-    const txn = port.txn();
-    const result = await steps.run(call, () =>
-      runningStep.run(running, () => withinStep(txn, run)),
+  const runAndCommit = async (tx: TxRun): Promise<boolean> => {
+    const done = await steps.run(call, () =>
+      outputs.during(() => runningStep.run(running, () => tx.call(run))),
     );
     // The step may have returned early because of the signal.
     if (steps.custody.hasShownAbort) return steps.interruptByAbort();
+    if (done === null) return false;
     let value: string | undefined;
     try {
-      value = jsonOfValue(result, `the result of the step ${name}`);
+      value = jsonOfValue(done.result, `the result of the step ${name}`);
     } catch (error) {
-      if (!steps.custody.isOver) return steps.fail(error);
+      if (!steps.custody.isOver) return outputs.discard().then(() => steps.fail(error));
     }
-    const problem = await steps.put({ kind: "step", ...steps.fieldsOf(call, true), value }, txn);
+    const record = { kind: "step", ...steps.fieldsOf(call, true), value } as const;
+    const problem = await steps.put(record, outputs.withEnds(tx.transaction));
     if (problem !== null && problem !== unmet) throw problem as Error;
-    return problem === null ? null : txn;
+    return problem === null;
   };
-  const runUnlessStopped = () =>
+  const runUnlessStopped = (tx: TxRun) =>
     steps.obstacle(call) ??
     unstoredFailure(steps) ??
-    spans?.part(`step ${call.name}`, { "kv.step.name": call.name }, runAndCommit) ??
-    runAndCommit();
+    spans?.part(`step ${call.name}`, { "kv.step.name": call.name }, () => runAndCommit(tx)) ??
+    runAndCommit(tx);
+  const terms = { txn: port.txn, call: {}, ending: () => signal, subject: `the step ${name}` };
   try {
-    if (await repeatOnConflict(runUnlessStopped, signal)) return null;
+    await repeatOnConflict(terms, runUnlessStopped);
+    return null;
   } catch (error) {
     // The step is not to blame if it has obeyed the signal.
     return steps.custody.signal.aborted ? steps.interruptByAbort() : { error };
   }
-  const detail = `a condition of the step ${name} is not met, so the step has stored nothing`;
-  return { error: new KvError("conflict", detail, { outcome: "not_applied" }) };
 }
 
 /** During a hold, the next run would repeat a failed step. So no later call may depend on its error. */

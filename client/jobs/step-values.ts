@@ -1,7 +1,6 @@
-/** Checks what a program gives to steps and signals: names, times, values, and its use of a step's transaction. */
+/** Checks what a program gives to steps and signals: names, times and values. */
 
 import { parseJson } from "../wire/users-json.ts";
-import type { Transaction } from "../keys/transaction.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import type { ErrorClass } from "./step-errors.ts";
 import { problemOf, storedJson } from "../values/stored-json.ts";
@@ -70,28 +69,3 @@ export function jsonOfValue(value: unknown, subject: string): string | undefined
 
 export const valueOfJson = (json: string | undefined): unknown =>
   json === undefined ? undefined : parseJson(json);
-
-const rejecting = (detail: string) => (): never => {
-  throw badArgument(detail, "txn", notApplied);
-};
-
-const ownCommit = {
-  commit: rejecting("the transaction of a step commits with its result; leave out `commit`"),
-  otherwise: rejecting("a step has no `otherwise`, because it fails if a condition is not met"),
-};
-const late = rejecting(
-  "the step has ended, so its transaction takes no further part; await that work in the step",
-);
-
-/** Resolves to the result of `run`. A transaction that it returns is no result. */
-export async function withinStep(
-  txn: Transaction<[], [], false>,
-  run: (txn: never) => unknown,
-): Promise<unknown> {
-  try {
-    const result: unknown = await run(Object.assign(txn, ownCommit) as never);
-    return result === txn ? undefined : result;
-  } finally {
-    Object.assign(txn, { when: late, do: late, and: late });
-  }
-}

@@ -81,7 +81,8 @@ export function calledIn(reply: Reply, writes: readonly SharedWrite[]): SharedRe
       if (item === 0 && op === "txn") return again;
       const error = errorOfItem(item, reply);
       // A transaction may read more with a request of its own. A call that has failed after it follows it.
-      return error.code === "too_large" ? apart : error;
+      // But a value is too large in any request, and the later calls on its key were executed.
+      return error.code === "too_large" && !/\bvalue$/.test(error.field ?? "") ? apart : error;
     }
     const written = writtenOf(item);
     const { revision } = written;

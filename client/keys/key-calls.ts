@@ -340,8 +340,13 @@ export class KeyCalls {
 
   /** The first page waits for the earlier writes of the key. */
   history(key: string, options: HistoryOptions): EntryVersions {
-    const awaitEarlier = (): Promise<void> => this.#inOrder(key, "look", options, async () => {});
+    const awaitEarlier = (): Promise<void> => this.afterWrites(key, options);
     return fetchVersions(key, options, { read: this.#port.read, awaitEarlier });
+  }
+
+  /** Resolves when the earlier writes of a key or a stream have ended. */
+  afterWrites(key: string, options: CallOptions): Promise<void> {
+    return this.#inOrder(key, "look", options, async () => {});
   }
 
   count(selection: Selection & GetOptions, source?: ListSource): Promise<number> {

@@ -19,6 +19,8 @@ import type { RequestPort } from "../requests/port.ts";
 
 const pageRowsDefault = 1_000;
 const pageRowsMax = 10_000;
+/** Without a header that names its client or its format, a node takes a list for a page of an export of 1.4.0, which has jobs. */
+const headers = { accept: "application/json" };
 
 export interface Listing<T> extends ItemListing<T> {
   /**
@@ -127,7 +129,7 @@ export async function* pagesOf(
       cursor,
     };
     const ask = (more?: InstantParameters) =>
-      read({ path: path + queryText({ ...query, ...more }), pin }, options);
+      read({ path: path + queryText({ ...query, ...more }), headers, pin }, options);
     const json = jsonOf(await (collected === undefined ? ask() : askAt(collected, ask)));
     const { rows, prefixes = [], revisions = [json["revision"]] } = json;
     if (!Array.isArray(rows) || !rows.every(isJsonRow)) throw notOfNode();

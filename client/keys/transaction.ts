@@ -30,7 +30,7 @@ import {
 import { base64Of, type Value } from "../values/bytes.ts";
 import type { JoinedTransaction, ResultList, Results } from "./joined-transaction.ts";
 import { lifetimeJson, type Lifetime } from "./lifetime.ts";
-import { isDate, type ExpiryDate } from "../values/date.ts";
+import { dateMsOf, isDate, type ExpiryDate } from "../values/date.ts";
 import { badArgument, type KvError } from "../values/error.ts";
 import { entryOfJson, isJsonRow, bytesOfJson, type Entry } from "../values/entry.ts";
 import { isObjectValue, jsonBytesOf, storable, type GivenValue } from "../values/forms.ts";
@@ -38,7 +38,7 @@ import { integerOf, type Integer } from "../values/integer.ts";
 import { valueCopyOf } from "../values/value-bytes.ts";
 import { ttlText } from "../requests/request-parts.ts";
 import type { DeletionSelection, Selection } from "../values/selection.ts";
-import type { Duration } from "../values/time.ts";
+import { millisecondsOf, type Duration } from "../values/time.ts";
 import type { WriteCallOptions } from "../requests/options.ts";
 
 /** A condition on a key, a lock or an election. A key that does not exist has revision 0. */
@@ -98,8 +98,26 @@ export function operationOfJob(queue: string, job: NewJobJson): EncodedJobOperat
   return { op: "addJob", queue, value: "", [encodedJob]: copy };
 }
 
-/** An operation on keys, or a new job. */
-export type AnyOperation<V = Value> = Operation<V> | JobOperation;
+/** An operation on a stream. `appending`, `creating` and `closing` of `kv.stream(name)` make them. */
+export interface StreamOperation {
+  readonly op: "createStream" | "appendStream" | "restartStream" | "deleteStream";
+  readonly stream: string;
+  readonly value?: Value;
+  readonly contentType?: string;
+  readonly close?: boolean;
+  /** The append fails unless this is the last offset. */
+  readonly after?: string;
+  readonly owner?: string;
+  readonly keep?: Duration;
+  readonly ttl?: Duration;
+  readonly expiresAt?: ExpiryDate;
+}
+
+/** An operation on keys or on a stream, or a new job. */
+export type AnyOperation<V = Value> = Operation<V> | JobOperation | StreamOperation;
+
+const isOnStream = (operation: AnyOperation<unknown>): operation is StreamOperation =>
+  typeof operation.op === "string" && operation.op.endsWith("Stream");
 
 /** Gives a key a date or a time to live. `ttl: null` removes its deadline. */
 export type TouchOperation =
@@ -124,7 +142,14 @@ interface JobResult {
   readonly added?: boolean;
 }
 
-export type AnyResult<E = Entry> = OperationResult<E> | JobResult;
+interface StreamResult {
+  readonly op: StreamOperation["op"];
+  /** The offset after the last message. Null if there was no stream to delete. */
+  readonly offset: string | null;
+  readonly created: boolean;
+}
+
+export type AnyResult<E = Entry> = OperationResult<E> | JobResult | StreamResult;
 
 export type Names = readonly AnyOperation["op"][];
 type KeyNames = readonly Operation["op"][];
@@ -133,6 +158,7 @@ type KeyNames = readonly Operation["op"][];
 type ResultsOf<N extends Names, E> = readonly (
   | OperationResult<E>
   | (N extends KeyNames ? never : JobResult)
+  | (Extract<N[number], StreamResult["op"]> extends never ? never : StreamResult)
 )[] & {
   readonly [At in Exclude<keyof N, keyof Names>]: AnyResult<E> & { readonly op: N[At] };
 };
@@ -199,8 +225,15 @@ export const prepareCommit: unique symbol = Symbol.for("kv.prepareCommit");
 
 export const keyspaceOfCommit: unique symbol = Symbol.for("kv.keyspaceOfCommit");
 
-/** Names the conditions of a transaction, for `conflict-loop.ts`. */
-export const guardOfCommit: unique symbol = Symbol("guardOfCommit");
+/** Names the parts of a transaction, for `tx-run.ts`. */
+export const partsOfCommit: unique symbol = Symbol("partsOfCommit");
+
+interface TransactionParts {
+  readonly conditions: readonly Condition[];
+  readonly operations: readonly AnyOperation[];
+  readonly hasOtherwise: boolean;
+  readonly client: ClientOfView;
+}
 
 export type CommitVerdict = Pick<TransactionResult, "succeeded">;
 
@@ -324,8 +357,13 @@ export class Transaction<
     return this.#view.keyspace;
   }
 
-  get [guardOfCommit](): { readonly conditions: readonly Condition[]; readonly client: object } {
-    return { conditions: this.#conditions, client: this.#view.origin ?? this.#view };
+  get [partsOfCommit](): TransactionParts {
+    return {
+      conditions: this.#conditions,
+      operations: this.#then.map(({ operation }) => operation),
+      hasOtherwise: this.#otherwise.length > 0,
+      client: this.#view,
+    };
   }
 
   [prepareCommit](): (
@@ -364,7 +402,9 @@ export class Transaction<
     // A view changes only the key of a touch, in any of its forms.
     const operation = given as AnyOperation<V>;
     const placed =
-      operation.op === "addJob" ? withJson(operation) : this.#view.operation(operation);
+      operation.op === "addJob" || isOnStream(operation)
+        ? withJson(operation)
+        : this.#view.operation(operation);
     return { operation: copyOf(placed), entry: this.#view.entry };
   }
 }
@@ -403,12 +443,13 @@ function noPart(given: unknown): KvError {
 type ClientOfView = Pick<TransactionView<unknown, unknown>, "keyspace" | "origin">;
 
 /** One client sends all parts. A part of another client would reach a keyspace or a cluster that its program has not named. */
-function checkSameClient(own: ClientOfView, part: ClientOfView): void {
-  if (part.origin !== own.origin)
-    throw badPart("`part` comes from another `connect`; make all parts with one client");
-  if (part.keyspace === own.keyspace) return;
-  const detail = `\`part\` is for the keyspace ${part.keyspace}, but the transaction is for the keyspace ${own.keyspace}; make all parts with the client of one keyspace`;
-  throw badPart(detail);
+export function checkSameClient(own: ClientOfView, other: ClientOfView, name = "part"): void {
+  if (other.origin === own.origin && other.keyspace === own.keyspace) return;
+  const detail =
+    other.origin === own.origin
+      ? `is for the keyspace ${other.keyspace}, but the transaction is for the keyspace ${own.keyspace}; make all ${name}s with the client of one keyspace`
+      : `comes from another \`connect\`; make all ${name}s with one client`;
+  throw badArgument(`\`${name}\` ${detail}`, name, { outcome: "not_applied" });
 }
 
 /** For programs that no compiler has checked. */
@@ -450,7 +491,18 @@ function withBytes(part: object): object {
   return { ...part, value: undefined, valueBase64: base64Of(value) };
 }
 
+function streamJson(operation: StreamOperation): object {
+  const { keep, ttl, expiresAt } = operation;
+  return {
+    ...withBytes(operation),
+    keep: keep === undefined ? keep : `${millisecondsOf(keep, "keep", "not_applied")}ms`,
+    ttl: ttlText(ttl),
+    expiresAt: expiresAt === undefined ? expiresAt : dateMsOf(expiresAt),
+  };
+}
+
 function operationJson(operation: AnyOperation): object {
+  if (isOnStream(operation)) return streamJson(operation);
   const { op } = operation;
   switch (op) {
     case "put":
@@ -506,6 +558,11 @@ function resultOf(op: AnyOperation["op"], json: unknown): AnyResult {
       return { op, value: integerOf(fields["value"]) };
     case "append":
       return { op, value: bytesOfJson(fields) };
+    case "createStream":
+    case "appendStream":
+    case "restartStream":
+    case "deleteStream":
+      return { op, offset: fields["offset"] as string | null, created: fields["created"] === true };
     default:
       return op satisfies never;
   }

@@ -10,7 +10,7 @@
 import { itemListing, type ItemListing } from "../requests/item-listing.ts";
 import { FieldIndex } from "../indexes/field-index.ts";
 import type { FieldValues, IndexFields } from "../indexes/field-types.ts";
-import { indexDefinition } from "../indexes/index-parameters.ts";
+import { indexDefinition, type IndexOptions } from "../indexes/index-parameters.ts";
 import { indexedAt, indexedJsonIn, type FieldCheck } from "../indexes/stored-fields.ts";
 import { checkListLimit, type Listing } from "../keys/listing.ts";
 import { checkOptions } from "../requests/option-checks.ts";
@@ -153,10 +153,12 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     // With `S` in this signature, the objects would no longer be assignable to objects of a wider type.
     this: KindObjects<State>,
     fields: Fields,
+    indexOptions: Pick<IndexOptions, "unique"> = {},
   ): FieldIndex<ListedObject<State>, FieldValues<State, Fields>> {
     const prefix = `${this.#name}/`;
+    const { unique } = checkOptions("objects.index", indexOptions);
     // The keys of rows, results and alarms have a further slash.
-    const definition = { ...indexDefinition(prefix, fields, { flat: true }), isOfObjects: true };
+    const definition = indexDefinition(prefix, fields, { flat: true, unique });
     const read = (entry: Entry, options: CallOptions) =>
       stateIn(this.#reader, { key: entry.key, json: entry.text() }, (key) =>
         this.#kv.get(key, options),
@@ -171,7 +173,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
       const remedy = "when all processes have the new code, call objects(kind).migrateAll()";
       return field === undefined ? null : { field, remedy };
     };
-    const checked = { ...definition, check: this.#hasCode ? check : undefined };
+    const checked = { ...definition, isOfObjects: true, check: this.#hasCode ? check : undefined };
     return new FieldIndex(this.#kv, checked, async (entry, options) => {
       const state = await read(entry, options);
       const id = entry.key.slice(prefix.length);

@@ -192,9 +192,9 @@ export class ObjectCalls {
     } else first?.settled.reject(error);
   }
 
-  #impossible({ code, status, message }: KvError): KvError {
+  #impossible({ code, status, message, duplicate }: KvError): KvError {
     const detail = `the changes of a call of ${this.#label} cannot be stored: ${message}`;
-    return new KvError(code, detail, { status, outcome: "not_applied" });
+    return new KvError(code, detail, { status, outcome: "not_applied", duplicate });
   }
 
   /** Resolves to false if the lock was not free in time. */
@@ -328,7 +328,7 @@ const withAnyOutcome = (error: unknown): unknown =>
 const lacksSpace = (error: unknown): boolean =>
   KvError.is(error, "no_space") && error.outcome === "not_applied";
 
-/** Whether the nodes would refuse this transaction every time. */
+/** Whether the nodes reject this transaction for its content. */
 const isImpossible = (error: unknown): error is KvError =>
   KvError.is(error) && error.outcome === "not_applied" && impossible.has(error.code);
 
@@ -336,6 +336,7 @@ const impossible: ReadonlySet<string> = new Set([
   "bad_request",
   "conflict",
   "cross_shard",
+  "duplicate",
   "forbidden",
   "key_too_long",
   "too_large",

@@ -9,10 +9,10 @@ const unknownCodes: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
   ...(["not_found", "method_not_allowed", "not_implemented", "protocol"] as const),
 ]);
 
-/** Errors that depend on the key, or on whether the call deletes or writes. */
+/** Errors that depend on the key, on the value, or on whether the call deletes or writes. */
 const codesOfSome: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
   ...(["bad_request", "key_too_long", "too_large", "forbidden", "no_space"] as const),
-  "cross_shard",
+  ...(["cross_shard", "duplicate"] as const),
 ]);
 
 export class BatchSupport {

@@ -3,7 +3,7 @@
 import type { ClusterPin } from "./cluster-pin.ts";
 
 export interface Call {
-  readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
+  readonly method: "GET" | "HEAD" | "PUT" | "POST" | "PATCH" | "DELETE";
   /** The path with its query. */
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
@@ -59,6 +59,7 @@ export interface Call {
 /** A request of the HTTP interface. The client adds the rest of a `Call`. */
 export type RawRequest = Omit<
   Call,
+  | "method"
   | "write"
   | "repeatable"
   | "signal"
@@ -69,6 +70,7 @@ export type RawRequest = Omit<
   | "sendingMs"
   | "onDoubt"
 > & {
+  readonly method: Exclude<Call["method"], "HEAD">;
   /** Set it for a request that only reads but is no `GET`. It needs no idempotency key to be sent again. */
   readonly readsOnly?: boolean;
 };

@@ -35,7 +35,7 @@ const isOfRequest = (error: unknown): boolean =>
 function isOfState({ code, field, retryAfterSeconds }: KvError): boolean {
   if (code === "conflict") return retryAfterSeconds === undefined;
   if (code === "not_found") return field === "lease";
-  return code === "condition_failed" || code === "refused" || code === "idempotency_mismatch";
+  return ["condition_failed", "duplicate", "refused", "idempotency_mismatch"].includes(code);
 }
 
 /** The error of a write with an idempotency key, if an earlier try may have been executed. */

@@ -17,7 +17,7 @@ export interface RequestChannel {
 /** A `GET`. With `isWaiting`, the node is told how long it may hold the request. */
 export interface ReadRequest extends Pick<
   RawRequest,
-  "path" | "also" | "waitMs" | "holdMs" | "pin"
+  "path" | "headers" | "also" | "waitMs" | "holdMs" | "pin"
 > {
   readonly isWaiting?: boolean;
 }

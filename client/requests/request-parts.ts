@@ -173,7 +173,10 @@ export function requestAtCall(request: RawRequest): RawRequest {
 }
 
 /** Rejects what cannot be sent. It would otherwise look like a lost connection, until the call times out. */
-export function checkRequest({ path, headers = {} }: RawRequest, outcome?: Outcome): void {
+export function checkRequest(
+  { path, headers = {} }: Pick<RawRequest, "path" | "headers">,
+  outcome?: Outcome,
+): void {
   if (typeof path !== "string" || !path.startsWith("/")) {
     throw badArgument("`path` begins with a slash, as in /v1/status", "path", { outcome });
   }

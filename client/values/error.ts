@@ -12,6 +12,7 @@ export const serverCodes = [
   "no_keyspace",
   "method_not_allowed",
   "conflict",
+  "duplicate",
   "refused",
   "compacted",
   "condition_failed",
@@ -69,6 +70,20 @@ export interface RefusalJson {
   readonly data?: unknown;
 }
 
+/** Two keys that would have equal values in a unique index. Both keys include the prefix. */
+export interface Duplicate {
+  /** The prefix of the index. */
+  readonly prefix: string;
+  /** The fields of the index. */
+  readonly fields: readonly string[];
+  /** The key that was not written, or at which the build has stopped. */
+  readonly key: string;
+  /** One value for each field. Texts are cut at 256 code points. A blocked build does not report them. */
+  readonly values?: readonly (boolean | number | string)[];
+  /** The key that has the values. Missing unless the token may read it. */
+  readonly holder?: string;
+}
+
 export interface KvErrorFields {
   /** The HTTP status. Null if no node answered. */
   readonly status?: number | null;
@@ -96,6 +111,8 @@ export interface KvErrorFields {
   readonly parts?: readonly ShardPart[] | undefined;
   /** With `refused`, if the refusal has a code or data. */
   readonly refusal?: RefusalJson | undefined;
+  /** With `duplicate`: the index and the keys. */
+  readonly duplicate?: Duplicate | undefined;
   readonly cause?: unknown;
 }
 
@@ -122,6 +139,7 @@ export class KvError<Code extends KvErrorCode = KvErrorCode> extends Error {
   declare readonly retryAfterSeconds: number | undefined;
   declare readonly parts: readonly ShardPart[] | undefined;
   declare readonly refusal: RefusalJson | undefined;
+  declare readonly duplicate: Duplicate | undefined;
 
   constructor(code: Code, message: string, { status = null, ...fields }: KvErrorFields = {}) {
     const { cause, ...own } = fields;
@@ -174,6 +192,7 @@ export function errorWith<Code extends KvErrorCode>(
     retryAfterSeconds: error.retryAfterSeconds,
     parts: error.parts,
     refusal: error.refusal,
+    duplicate: error.duplicate,
     ...(error.cause === undefined ? {} : { cause: error.cause }),
     ...changes,
   });
@@ -234,7 +253,7 @@ export interface ErrorAnswer {
 export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean): KvError {
   const fields = objectIn(body);
   const { code, detail, field, revision, succeeded, oldestRevision, leader } = fields;
-  const { keys, shard, refusal } = fields;
+  const { keys, shard, refusal, duplicate } = fields;
   const retryAfterSeconds = Number(headers.get("retry-after"));
   // A proxy that answers with 5xx may have passed the request on. With 4xx it has rejected the request.
   const refused = status >= 400 && status < 500;
@@ -270,6 +289,7 @@ export function errorOf({ status, headers, body }: ErrorAnswer, write: boolean):
       leader: typeof leader === "number" ? leader : undefined,
       retryAfterSeconds: retryAfterSeconds > 0 ? retryAfterSeconds : undefined,
       refusal: typeof refusal === "object" && refusal !== null ? refusal : undefined,
+      duplicate: isDuplicate(duplicate) ? duplicate : undefined,
     },
   );
 }
@@ -279,6 +299,9 @@ const isPlainText = (headers: Headers): boolean =>
 
 const areTwoKeys = (json: unknown): json is readonly [string, string] =>
   Array.isArray(json) && json.length === 2 && json.every((key) => typeof key === "string");
+
+const isDuplicate = (json: unknown): json is Duplicate =>
+  typeof json === "object" && json !== null && "key" in json;
 
 /** A short answer in plain text, to follow a detail. */
 const sentenceIn = (headers: Headers, body: string): string =>

@@ -1,8 +1,10 @@
 /** The client as the commands use it: it asks the given endpoints and no other address, by default each once. */
 
-import { connect, type Client, type ConnectOptions } from "../../client/client.ts";
+import { Client, connect, type ConnectOptions } from "../../client/client.ts";
+import type { LocalPort } from "../../client/keyspaces/connections.ts";
+import { DirectRequests } from "../../client/requests/direct.ts";
 import { tokenOption } from "../../node/outbound/access-token.ts";
-import { HttpTransport } from "../../node/outbound/http-transport.ts";
+import { HttpTransport, userAgent } from "../../node/outbound/http-transport.ts";
 
 export function directClient(
   endpoints: readonly string[],
@@ -11,7 +13,21 @@ export function directClient(
     "timeout" | "longReadTimeout" | "idempotencyKeys" | "eachNodeOnce" | "keyspace"
   > = {},
   { fetch }: Pick<HttpTransport, "fetch"> = new HttpTransport(),
+  sockets: LocalPort | null = null,
 ): Client {
-  const given = { ...options, ...tokenOption() };
-  return connect(endpoints, { eachNodeOnce: true, ...given, discover: false, fetch });
+  const given = { eachNodeOnce: true, ...options, ...tokenOption(), discover: false, fetch };
+  if (sockets === null) return connect(endpoints, given);
+  return new Client(endpoints, { ...given, sharedRequests: false }, sockets);
+}
+
+/** The sockets of the client library, for requests without TLS. They need half of the processor time of `node:http`. */
+export function librarySockets(): LocalPort {
+  const sockets = DirectRequests.open(null, new AbortController().signal);
+  return {
+    isRemote: true,
+    ask(origin, request, options) {
+      const headers = { "User-Agent": userAgent, ...request.headers };
+      return sockets?.ask(origin, { ...request, headers }, options) ?? null;
+    },
+  };
 }

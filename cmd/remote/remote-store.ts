@@ -63,6 +63,8 @@ export interface RemoteOptions {
   readonly keyspace?: string;
   /** The way to a node in this process. Default: HTTP. */
   readonly ownNode?: { readonly fetch: Fetch; readonly port: LocalPort };
+  /** For a command that sends many small requests: `librarySockets()`. */
+  readonly sockets?: LocalPort;
   /** Sends the requests, in place of a new client. */
   readonly client?: Client;
   readonly showProgress?: CommandStore["showProgress"];
@@ -89,6 +91,7 @@ export class RemoteStore implements CommandStore {
       eachNodeOnce = true,
       keyspace,
       ownNode,
+      sockets,
       client,
     }: RemoteOptions = {},
   ) {
@@ -101,7 +104,7 @@ export class RemoteStore implements CommandStore {
     this.#isOwnNode = ownNode !== undefined;
     this.#kv = ownNode
       ? new Client(endpoints, { ...options, discover: false, fetch: ownNode.fetch }, ownNode.port)
-      : (client ?? directClient(endpoints, options, this.#transport));
+      : (client ?? directClient(endpoints, options, this.#transport, sockets));
   }
 
   get client(): Client {

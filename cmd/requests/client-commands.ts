@@ -40,6 +40,7 @@ import type { CommandWords } from "./child-command.ts";
 import { uncompacted } from "./compaction.ts";
 import { cutCommand, givenCommand } from "./given-command.ts";
 import type { TakeValues } from "./hold.ts";
+import { printLines } from "./line-output.ts";
 import { runList } from "./listing.ts";
 import { askWithRetryKey } from "./retry-key.ts";
 import { ReadProgress } from "../remote/read-progress.ts";
@@ -65,6 +66,13 @@ const fileFlag = { value: "FILE", help: "Read the value from a file (-: standard
 const shellFlags: Readonly<Record<string, FlagTable>> = {
   put: { file: fileFlag },
   append: { file: fileFlag },
+  stream: {
+    file: {
+      ...fileFlag,
+      help: "append: read the value from a file (-: standard input)",
+      actions: ["append"],
+    },
+  },
   txn: { file: { ...fileFlag, help: "Read the JSON from a file (-: standard input)" } },
   keyspace: {
     file: { value: "FILE", help: "restore: Take the data from this backup", actions: ["restore"] },
@@ -356,21 +364,13 @@ async function runStream(
   { command, values }: DeclaredQuestion,
   mode: Mode,
 ): Promise<Failure | null> {
-  const signal = untilInterrupted();
+  // If the lines end by themselves, an interruption is no success.
+  const signal = command.run === undefined ? untilInterrupted() : new AbortController().signal;
   assert(command.follow !== undefined, "a stream has `follow`");
   const answer = await command.follow(store, values, signal);
   if (signal.aborted) return null;
   if (!answer.ok) return answer;
-  for await (const batch of answer.batches) {
-    let text = "";
-    for (const event of batch) {
-      if (event.type === "over") return event.failure;
-      const line = mode === "json" ? jsonLine(event.json) : event.text;
-      if (line !== null) text += `${line}\n`;
-    }
-    if (text !== "") await write(process.stdout, text);
-  }
-  return null;
+  return printLines(answer.batches, mode);
 }
 
 function untilInterrupted(): AbortSignal {

@@ -32,7 +32,7 @@ export async function givenCommand(
   options: ClientOptions,
 ): Promise<DeclaredQuestion> {
   if (name === "txn") return transactionCommand(words, options);
-  const before = wordsBeforeValue.get(name === "job" ? `job ${words[0]}` : name);
+  const before = wordsBeforeValue.get(name) ?? wordsBeforeValue.get(`${name} ${words[0]}`);
   const known = before === undefined ? words : await withValue(words, options, before);
   return questionIn(parseWords(name, known, options.flags));
 }
@@ -49,6 +49,7 @@ const wordsBeforeValue = new Map([
   ["append", 1],
   ["job add", 2],
   ["job schedule", 3],
+  ["stream append", 2],
 ]);
 
 /**

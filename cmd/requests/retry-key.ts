@@ -11,7 +11,7 @@ import type { Failure } from "../../server/store/failure.ts";
 import type { ReplyForms } from "../../server/store/format/reply-forms.ts";
 
 /** The nodes keep the keys of these commands for a day. Other commands use the short-lived keys of the client. */
-const unrepeatable = ["incr", "append", "getdel", "txn", "lease grant"];
+const unrepeatable = ["incr", "append", "getdel", "txn", "lease grant", "stream append"];
 
 function needsKey({ command, values }: DeclaredQuestion): boolean {
   if (!unrepeatable.includes(command.name) || values["idempotencyKey"] !== undefined) return false;

@@ -8,6 +8,7 @@ import { cleanOnSignal } from "../process/interruption.ts";
 import { OutputError, write } from "../../node/process/output.ts";
 import { systemClock } from "../../node/process/system.ts";
 import { keyspaceOpener, requireKeyspace } from "../remote/keyspace-store.ts";
+import { librarySockets } from "../remote/direct-client.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import {
   connectionFlags,
@@ -36,13 +37,14 @@ const historyName = ".kv_history";
  */
 async function runShell({ endpoints, keyspace }: DataTarget): Promise<never> {
   const { runPipe, runTerminal } = await import("../../repl/repl.ts");
-  const store = new RemoteStore(endpoints);
+  const sockets = librarySockets();
+  const store = new RemoteStore(endpoints, { sockets });
   const answer = await store.status();
   if (!answer.ok) throw new StartError(answer.detail, exitCodeOf(answer));
-  const first = await requireKeyspace(endpoints, { keyspace });
+  const first = await requireKeyspace(endpoints, { keyspace, sockets });
   const talk = {
     store,
-    keyspaces: { first, open: keyspaceOpener(endpoints) },
+    keyspaces: { first, open: keyspaceOpener(endpoints, { sockets }) },
     input: process.stdin,
     output: process.stdout,
     monotonicMs: () => systemClock.monotonicMs(),

@@ -1,6 +1,7 @@
 /** The children that get each kind of hidden row. A kind without a rule stops the split, because its rows might be lost. */
 
 import { revisionsOfShard, shardOfSelection } from "../../client/wire/shard-key.ts";
+import { definitionText } from "../../server/domains/indexes/index-text.ts";
 import { dueKey, duePrefix, jobGroupLanes } from "../../server/state/commands/job-rows.ts";
 import { firstKey } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
@@ -143,6 +144,9 @@ export const hiddenRules: ReadonlyMap<string, Rule> = new Map(
     taken: withJob,
     group: withState(() => jobGroupLanes),
     steps: withQueue,
+    stream: byName,
+    // The row without a name makes the sweep run.
+    "stream-sweep": (row, parent, name) => (name === "" ? toAll : byName)(row, parent, name),
     series: byName,
     "series-page": byName,
     "series-levels": toAll,
@@ -151,17 +155,29 @@ export const hiddenRules: ReadonlyMap<string, Rule> = new Map(
     "series-branch": dropped,
     "series-block": dropped,
     // The nodes build the indexes again.
-    "index-list": (row, { plan: { layout }, shards }) =>
-      shards.map((shard) => {
-        const list = JSON.parse(textOf(row)) as IndexList<StoredIndex>;
+    "index-list": (row, { plan: { layout }, shards, survey }) => {
+      const list = JSON.parse(textOf(row)) as IndexList<StoredIndex>;
+      for (const each of list.indexes) {
+        if (
+          each.unique !== true ||
+          layout === null ||
+          shardOfSelection({ prefix: each.prefix }, layout) !== null
+        )
+          continue;
+        survey.addProblem(
+          `the keys of the index ${definitionText(each)} would be on several shards; delete the index in the source, or give its keys one shard key, and make a new backup`,
+        );
+      }
+      return shards.map((shard) => {
         const indexes = list.indexes
           .filter(
             ({ prefix }) => ((layout && shardOfSelection({ prefix }, layout)) ?? shard) === shard,
           )
-          .map((index) => ({ ...index, isReady: false }));
+          .map((index) => ({ ...index, isReady: false, blocked: undefined }));
         const value = new TextEncoder().encode(JSON.stringify({ ...list, indexes, dropped: [] }));
         return [shard, { ...row, value }];
-      }),
+      });
+    },
     index: dropped,
     "index-progress": dropped,
     "index-removed": dropped,

@@ -4,6 +4,11 @@ import { createReadStream, rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { showNodes } from "../../server/domains/cluster/status-operations.ts";
+import {
+  blockedAdvice,
+  definitionText,
+  stateText,
+} from "../../server/domains/indexes/index-text.ts";
 import { listIndexes } from "../../server/domains/indexes/operations.ts";
 import { listKeyspaces } from "../../server/domains/keyspaces/operations.ts";
 import { defaultReplicas } from "../../server/domains/keyspaces/placement/decisions.ts";
@@ -219,7 +224,12 @@ export class SplitTarget {
       const building = listed.answer.indexes.filter(({ state }) => state === "building");
       if (building.every(({ paused }) => paused !== undefined)) {
         const warning = `an index waits for space, and its queries fail; see kv index list --keyspace ${this.#name}`;
-        return { ok: true, warnings: building.length > 0 ? [warning] : [] };
+        const blocked = listed.answer.indexes
+          .filter(({ state }) => state === "blocked")
+          .map(
+            (each) => `the index ${definitionText(each)} is ${stateText(each)}; ${blockedAdvice}`,
+          );
+        return { ok: true, warnings: [...(building.length > 0 ? [warning] : []), ...blocked] };
       }
       if (isFirst) this.#options.tell?.("waiting until the nodes have built the indexes");
       await sleep(askAgainMs);

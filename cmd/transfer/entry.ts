@@ -1,5 +1,6 @@
 /** One key with its value: `kv export` writes it as a line of JSON, and `kv import` reads it from a record. */
 
+import { counted } from "../../server/store/format/counted.ts";
 import { jsonLine, renderLine } from "../../server/store/format/terminal-text.ts";
 import { dateOf } from "../../server/state/commands/dates.ts";
 import type { Row } from "../../server/state/commands/row.ts";
@@ -32,6 +33,10 @@ export function lineOf(entry: Exported, boundaries: object = {}): string {
   };
   return `${jsonLine({ key, ...valueJson(value), contentType, ...lasts, lease, dueInMs, ...boundaries })}\n`;
 }
+
+export const keysAndStreams = (keys: number, streams: number): string =>
+  counted(keys, "key", "keys") +
+  (streams === 0 ? "" : ` and ${counted(streams, "stream", "streams")}`);
 
 /** The input is wrong at this place. The message continues the name of the place. */
 export class InputProblem extends Error {

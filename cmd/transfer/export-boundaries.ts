@@ -1,6 +1,6 @@
 /**
- * The *boundaries* by which an import knows that an export is whole. They are fields in the lines of the first and of the last key,
- * so each line has one key. An export without keys is a blank line, or a line with only the boundaries if it has indexes.
+ * The *boundaries* by which an import knows that an export is whole. They are fields in the first and in the last line,
+ * so each line has one key, or a part of a stream. An export without keys is a blank line, or a line with only the boundaries if it has indexes.
  * Exports of earlier releases have no boundaries, and pass.
  *
  * A file may have several exports, other lines between them, and any order of lines. It must not have fewer keys than its exports state.
@@ -20,13 +20,19 @@ const indexSchema = v.object({
   prefix: v.string(),
   fields: v.array(v.string()),
   flat: v.boolean(),
+  unique: v.optional(v.boolean()),
 });
 
 const boundariesSchema = v.object({
   /** `after` is the value of `--after`. */
   kvExportStart: v.optional(v.object({ after: v.optional(v.string()), isInconsistent })),
   kvExportEnd: v.optional(
-    v.object({ keys: v.number(), indexes: v.optional(v.array(indexSchema)), isInconsistent }),
+    v.object({
+      keys: v.number(),
+      streamLines: v.optional(v.number()),
+      indexes: v.optional(v.array(indexSchema)),
+      isInconsistent,
+    }),
   ),
 });
 
@@ -50,6 +56,7 @@ export class BoundaryReader {
   #keys = 0;
   #statedKeys = 0;
   #keysBeforeStart = 0;
+  #hasStreams = false;
   #lastKey: unknown;
 
   constructor(options: BoundaryOptions) {
@@ -91,7 +98,8 @@ export class BoundaryReader {
     }
     if (end === undefined) return;
     this.#open--;
-    this.#statedKeys += end.keys;
+    this.#statedKeys += end.keys + (end.streamLines ?? 0);
+    this.#hasStreams ||= end.streamLines !== undefined;
     this.indexes.push(...(end.indexes ?? []));
   }
 
@@ -106,7 +114,9 @@ export class BoundaryReader {
     const advice = "export again, or add --partial to import only these keys";
     if (this.#open > 0) throw new InputProblem(null, `is an export that lacks its end; ${advice}`);
     if (this.#keys >= this.#statedKeys) return;
-    const stated = counted(this.#statedKeys, "key", "keys");
+    const stated = this.#hasStreams
+      ? counted(this.#statedKeys, "line", "lines")
+      : counted(this.#statedKeys, "key", "keys");
     throw new InputProblem(null, `has only ${this.#keys} of the ${stated} of an export; ${advice}`);
   }
 }

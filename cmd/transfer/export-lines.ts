@@ -1,26 +1,28 @@
-/** Turns the keys of an export into lines with boundaries (`export-boundaries.ts`). The newest key is held back, because it may be the last one. */
+/** Turns the streams and the keys of an export into lines with boundaries (`export-boundaries.ts`). The newest line is held back, because it may be the last one. */
 
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import { lineOf, type Exported } from "./entry.ts";
 import type { ExportBoundaries } from "./export-boundaries.ts";
+import type { StreamPart } from "./stream-lines.ts";
 
-type End = Omit<NonNullable<ExportBoundaries["kvExportEnd"]>, "keys">;
+type End = Omit<NonNullable<ExportBoundaries["kvExportEnd"]>, "keys" | "streamLines">;
 
 export class ExportLines {
-  /** The number of lines that were returned. */
+  /** The number of keys whose lines were returned. */
   count = 0;
   /** The key in the last of these lines. */
   last: string | null = null;
   readonly #start: ExportBoundaries["kvExportStart"];
-  #held: Exported | null = null;
+  #streamLines = 0;
+  #held: Exported | StreamPart | null = null;
 
   constructor(start: ExportBoundaries["kvExportStart"]) {
     this.#start = start;
   }
 
-  /** Returns the line of the previous key. */
-  add(entry: Exported): string {
-    const line = this.#heldLine({});
+  /** Returns the line of the previous entry. All streams come before the first key. */
+  add(entry: Exported | StreamPart): string {
+    const line = this.#heldLine(null);
     this.#held = entry;
     return line;
   }
@@ -31,15 +33,19 @@ export class ExportLines {
       const boundaries = { kvExportStart: this.#start, kvExportEnd: { keys: 0, ...end } };
       return end.indexes === undefined ? "\n" : `${jsonLine(boundaries)}\n`;
     }
-    return this.#heldLine({ kvExportEnd: { keys: this.count + 1, ...end } });
+    return this.#heldLine(end);
   }
 
-  #heldLine(boundaries: ExportBoundaries): string {
-    if (this.#held === null) return "";
-    this.last = this.#held.key;
-    return lineOf(
-      this.#held,
-      this.count++ === 0 ? { kvExportStart: this.#start, ...boundaries } : boundaries,
-    );
+  #heldLine(end: End | null): string {
+    const held = this.#held;
+    if (held === null) return "";
+    const kvExportStart = this.count + this.#streamLines === 0 ? this.#start : undefined;
+    if ("kvStream" in held) this.#streamLines++;
+    else [this.last, this.count] = [held.key, this.count + 1];
+    const counts = { keys: this.count, streamLines: this.#streamLines || undefined };
+    const boundaries = { kvExportStart, kvExportEnd: end ? { ...counts, ...end } : undefined };
+    return "kvStream" in held
+      ? `${jsonLine({ ...held, ...boundaries })}\n`
+      : lineOf(held, boundaries);
   }
 }

@@ -5,7 +5,10 @@
  * If no node keeps a history, each page has the data of its own moment.
  */
 
+import { sendOperation } from "../../server/api/operations/sending.ts";
 import type { RowPage } from "../../server/domains/keys/range.ts";
+import { listAppends, listStreams } from "../../server/domains/streams/listing.ts";
+import type { Offset } from "../../server/state/commands/stream.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import { StoreRefused } from "./batches.ts";
@@ -13,7 +16,7 @@ import { StoreRefused } from "./batches.ts";
 const pageRowsMax = 1_000;
 
 export interface ExportSource {
-  readonly store: Pick<CommandStore, "list">;
+  readonly store: Pick<CommandStore, "list" | "send">;
   /** Whether any of the nodes keeps a history. */
   readonly hasHistory: boolean;
   readonly prefix: string;
@@ -57,6 +60,30 @@ export class ExportPages {
     // A node of 1.4.0 rejects the parameter. In its cluster, jobs are keys.
     if (!page.ok && isOfOldNode(page)) page = await store.list(asked);
     if (!page.ok) throw new StoreRefused(page);
+    return this.#noted(page);
+  }
+
+  /** Throws a `StoreRefused`. */
+  async streamsAfter(cursor: string | undefined) {
+    const { store, prefix } = this.#source;
+    const sent = await sendOperation(store, listStreams, {
+      prefix,
+      cursor,
+      revision: this.revision,
+    });
+    if (!sent.ok) throw new StoreRefused(sent);
+    return this.#noted(sent.answer);
+  }
+
+  /** Throws a `StoreRefused`. */
+  async appendsAfter(name: string, after: Offset | undefined) {
+    const { store } = this.#source;
+    const sent = await sendOperation(store, listAppends, { name, after, revision: this.revision });
+    if (!sent.ok) throw new StoreRefused(sent);
+    return this.#noted(sent.answer);
+  }
+
+  #noted<Page extends { readonly revision?: number | undefined }>(page: Page): Page {
     this.#first ??= page.revision;
     this.isMixed ||= page.revision !== this.#first;
     return page;

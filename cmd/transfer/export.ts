@@ -1,5 +1,5 @@
 /**
- * `kv export`: prints all keys with a prefix as lines of JSON, and each job as two keys. Rows are read in pages, so memory is bounded.
+ * `kv export`: prints all streams and keys with a prefix as lines of JSON, and each job as two keys. Rows are read in pages, so memory is bounded.
  * All pages of a shard are of one instant (`export-pages.ts`). Several shards are printed one after the other, and their
  * instants are a consistent cut (`export-cut.ts`). Boundaries in the first and the last line tell an import that the export is
  * whole (`export-boundaries.ts`).
@@ -21,10 +21,11 @@ import { ReadProgress } from "../remote/read-progress.ts";
 import type { RemoteStore } from "../remote/remote-store.ts";
 import { patientStore } from "./patient-store.ts";
 import { StoreRefused } from "./batches.ts";
-import { entryOfRow } from "./entry.ts";
+import { entryOfRow, keysAndStreams } from "./entry.ts";
 import { cutOf } from "./export-cut.ts";
 import { ExportPages } from "./export-pages.ts";
-import { JobClock } from "./jobs.ts";
+import { streamParts } from "./export-streams.ts";
+import { JobClock, SkippedJobs } from "./jobs.ts";
 import { TransferProgress } from "../remote/transfer-progress.ts";
 import {
   connectionFlags,
@@ -44,7 +45,7 @@ import { isReceipt } from "./receipts.ts";
 
 export const exportCommand = subcommand({
   usage: "export [prefix]",
-  help: "Print all keys with a prefix as lines of JSON, for kv import",
+  help: "Print all keys and streams with a prefix as lines of JSON, for kv import",
   group: "data",
   flags: {
     after: { value: "KEY", help: "Continue an export after this key" },
@@ -55,6 +56,7 @@ export const exportCommand = subcommand({
     "skip-series": { help: "Export the keys although the prefix also has series" },
     "skip-deno-kv": { help: "Export the keys although there is a database of Deno KV" },
     "skip-jobs": { help: "Leave out the jobs and schedules of queues" },
+    "skip-streams": { help: "Leave out the streams" },
     ...keyspaceFlags,
     ...connectionFlags,
   },
@@ -68,6 +70,7 @@ export const exportCommand = subcommand({
       series: flags["skip-series"] === true,
       denoKv: flags["skip-deno-kv"] === true,
       jobs: flags["skip-jobs"] === true,
+      streams: flags["skip-streams"] === true,
     };
     const target = dataTargetOf(flags);
     let hasKeys = false;
@@ -85,10 +88,21 @@ export const exportCommand = subcommand({
       const isContinued = after !== undefined && fstatSync(1).isFile();
       if (!hasKeys && !isUsage && !isContinued && !process.stdout.isTTY)
         await write(process.stdout, incompleteLine);
-      throw error;
+      throw ofStandby(error) ?? error;
     }
   },
 });
+
+/** A standby advises a local read, which an export does not have. Null for all other errors. */
+function ofStandby(error: unknown): StartError | null {
+  if (!(error instanceof StartError)) return null;
+  const [, source] = /this node is a standby of (.+?): /.exec(error.message) ?? [];
+  if (source === undefined) return null;
+  return new StartError(
+    `an export cannot read a standby, because a standby may lack the newest writes; use --endpoints of its source (${source}), or save the data of the standby with kv backup --level local`,
+    error.exitCode,
+  );
+}
 
 interface Start {
   readonly after: string | undefined;
@@ -139,9 +153,25 @@ async function runExport(
   const search = new ReadProgress("text");
   const lines = new ExportLines({ after, isInconsistent: lacksCut || undefined });
   const [clock, leases] = [new JobClock(store), new LeaseTimes(store)];
+  const skippedJobs = skipped.jobs ? new SkippedJobs() : null;
   /** The pages of the shards that have the last printed key, and the key that is held back. */
   let [ofLast, ofHeld] = [shards[0], shards[0]];
+  let streams = 0;
+  const summary = (): string => keysAndStreams(lines.count, streams);
+  const print = async (text: string): Promise<void> => {
+    if (text !== "") onKeys();
+    if (!(await write(process.stdout, text))) process.exit();
+    progress.show(() => `${summary()} …`);
+  };
   try {
+    // The streams come first, so an export that continues after a key has printed them.
+    const hasStreams = has("streams") && !skipped.streams && after === undefined;
+    for (const pages of hasStreams ? shards : []) {
+      for await (const parts of streamParts(pages)) {
+        streams += parts.filter((part) => "first" in part).length;
+        await print(parts.map((part) => lines.add(part)).join(""));
+      }
+    }
     for (const [at, pages] of shards.entries()) {
       let start = at === 0 ? (after ?? null) : null;
       do {
@@ -153,16 +183,14 @@ async function runExport(
         }
         search.clear();
         const entries = [];
-        for (const row of page.rows.filter((each) => !isReceipt(each)))
+        for (const row of page.rows.filter((each) => !isReceipt(each) && !skippedJobs?.skips(each)))
           entries.push(await leases.exported(await clock.exported(entryOfRow(row))));
         let text = "";
         for (const entry of entries) {
           text += lines.add(entry);
           [ofLast, ofHeld] = [ofHeld, pages];
         }
-        if (text !== "") onKeys();
-        if (!(await write(process.stdout, text))) process.exit();
-        progress.show(() => `${counted(lines.count, "key", "keys")} …`);
+        await print(text);
       } while (start !== null);
     }
   } catch (error) {
@@ -172,7 +200,12 @@ async function runExport(
     const revision = ofLast?.revision;
     const ofAll = revision === undefined ? undefined : isOfEach ? revisions : cut;
     const [last, count] = [lines.last ?? after ?? null, lines.count];
-    throw await stopped(error, { last, count, revision: ofAll?.join() ?? revision });
+    throw await stopped(error, {
+      last,
+      count,
+      hasLines: count + streams > 0,
+      revision: ofAll?.join() ?? revision,
+    });
   }
   search.clear();
   progress.end();
@@ -189,7 +222,7 @@ async function runExport(
     );
   }
   if (left.length > 0) printStderr(`kv: left out: ${left.join(", ")}; kv backup has all data`);
-  printStderr(`(${counted(lines.count, "key", "keys")})`);
+  printStderr(`(${summary()})`);
   process.exit(exitCodes.done);
 }
 
@@ -218,7 +251,7 @@ async function storesToExport(
 }
 
 /**
- * Lets the history keep the changes of jobs until this process ends. A standby or a node of 1.4.0 rejects the request. That matters
+ * Lets the history keep the changes of jobs until this process ends. A node of 1.4.0 rejects the request. That matters
  * only if a queue changes, and a page reports it then.
  */
 async function keepJobs(stores: readonly RemoteStore[], prefix: string): Promise<void> {
@@ -237,10 +270,12 @@ async function stopped(
   {
     last,
     count,
+    hasLines,
     revision,
   }: {
     readonly last: string | null;
     readonly count: number;
+    readonly hasLines: boolean;
     /** The value of `--revision` with which the export continues. */
     readonly revision: number | string | undefined;
   },
@@ -248,16 +283,16 @@ async function stopped(
   const code = exitCodeOf(failure);
   const done = `${counted(count, "key was", "keys were")} exported`;
   if (failure.field === "jobs") {
-    if (count > 0) await write(process.stdout, incompleteLine);
+    if (hasLines) await write(process.stdout, incompleteLine);
     const advice =
       "export the present state, without --revision and --after, or only the keys, with --skip-jobs";
     return new StartError(`${message.replace(/; [^;]*$/, "")}; ${advice}`, exitCodes.refused);
   }
-  if (failure.code === "compacted" && count > 0) {
+  if (failure.code === "compacted" && hasLines) {
     await write(process.stdout, incompleteLine);
     const nodes =
       failure[failureReason]?.kind === "silentNodes" ? "no node that answered" : "no node";
-    const gone = `the export is incomplete, because ${nodes} has revision ${revision} in its history any more`;
+    const gone = `the export is incomplete, because ${nodes} has ${revision === undefined ? "its revision" : `revision ${revision}`} in its history any more`;
     const advice = "export again with a faster reader, or give the nodes a longer --history";
     return new StartError(`${gone}; ${done}; ${advice}`, code);
   }

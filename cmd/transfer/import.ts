@@ -24,7 +24,14 @@ import { runDenoImport } from "./deno-import.ts";
 import { withDumpDetected, withDumpReported } from "./dump-detection.ts";
 import { mayBeDump } from "./dumps.ts";
 import { EntryReader, type ReaderOptions } from "./entry-reader.ts";
-import { BrokenEnd, InputProblem, lineOf, type EntryNames, type Exported } from "./entry.ts";
+import {
+  BrokenEnd,
+  InputProblem,
+  keysAndStreams,
+  lineOf,
+  type EntryNames,
+  type Exported,
+} from "./entry.ts";
 import { requireValues } from "./flag-values.ts";
 import { JobWriter } from "./jobs.ts";
 import { jsonRecords, type InputRecord, type LineOptions } from "./json-records.ts";
@@ -37,9 +44,12 @@ import { requireKeyspace } from "../remote/keyspace-store.ts";
 import { QueueRenames } from "./queue-renames.ts";
 import { UnfitObjects } from "./unfit-objects.ts";
 import { UnfitQueues } from "./unfit-queues.ts";
-import { incompleteLine, BoundaryReader } from "./export-boundaries.ts";
-import { createIndexes } from "./indexes.ts";
+import { incompleteLine, BoundaryReader, type ExportedIndex } from "./export-boundaries.ts";
+import { buildStrictIndexes, prepareIndexes } from "./indexes.ts";
 import { Repeats } from "./repeats.ts";
+import { isStreamLine, StreamReader, type StreamPart } from "./stream-lines.ts";
+import { StreamWriter } from "./stream-writer.ts";
+import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import { TargetQueues } from "./target-queues.ts";
 import { importFlags, type ImportFlags } from "./import-command.ts";
 
@@ -193,12 +203,14 @@ class Pass {
   recordCount = 0;
   readonly #options: RecordOptions;
   readonly #isPartial: boolean;
+  readonly #streams: StreamReader;
 
   constructor({ name, flags }: Input, options: RecordOptions, layout: ShardLayout | null) {
     this.#options = options;
     this.#isPartial = flags.partial === true;
     this.source = new TextSource(bytesOf(name), encodingOf(flags));
     this.reader = new EntryReader(readerOptions(flags, options));
+    this.#streams = new StreamReader(options.names.prefix);
     this.renames = renamesOf(flags);
     this.queues = new UnfitQueues(layout, this.renames);
     this.objects = new UnfitObjects(layout);
@@ -208,11 +220,17 @@ class Pass {
     });
   }
 
-  /** Calls `take` with each key. Throws an `InputProblem`. */
-  async read(take: (entry: Exported, line: number | null) => Promise<void> | void): Promise<void> {
+  /** Calls `take` with each key, and with each line of a stream. Throws an `InputProblem`. */
+  async read(
+    take: (entry: Exported | StreamPart, line: number | null) => Promise<void> | void,
+  ): Promise<void> {
     for await (const record of this.#records()) {
       this.recordCount++;
       const bare = this.boundaries.read(record);
+      if (bare !== null && isStreamLine(bare.fields)) {
+        await take(this.#streams.read(bare), record.firstLine);
+        continue;
+      }
       const entry = bare && this.reader.read(bare);
       if (entry === null) continue;
       const put = this.renames.row(entry);
@@ -221,6 +239,7 @@ class Pass {
       await take(put, record.firstLine);
     }
     this.boundaries.requireWhole();
+    if (!this.#isPartial) this.#streams.requireWhole();
     if (this.source.bytesRead === 0 && !this.#isPartial) {
       const advice = "check the command that wrote it, or add --partial to accept an empty input";
       throw new InputProblem(null, `is empty; ${advice}`);
@@ -280,24 +299,35 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
     new JobWriter(store, keys, { target: queues, wallMs: Date.now, isPartial: flags.partial });
   const onlyCalls = flags["only-calls"] === true;
   const writer = new PendingCallWriter(jobs ?? new Printer(), onlyCalls);
+  const streams =
+    store === null
+      ? new StreamPrinter()
+      : new StreamWriter(store, {
+          existing: existingOf(flags),
+          holdsDates: flags["hold-dates"] === true,
+          wallMs: Date.now,
+        });
+  const add = async (entry: Exported | StreamPart, line: number | null): Promise<void> => {
+    if (!("kvStream" in entry)) await writer.add(entry, line);
+    else if (!onlyCalls) await streams.add(entry, line);
+  };
+  const writers = { writer, streams };
   const progress = new TransferProgress(!isDry || !process.stdout.isTTY);
   const size = sizeOfFile(name);
   const pass = new Pass(input, options, layout);
   const printNotes = (): void => {
-    for (const each of [pass.reader, jobs, keys, pass.objects])
+    for (const each of [pass.reader, jobs, keys, streams, pass.objects])
       for (const note of each?.notes() ?? []) options.note(note);
   };
+  const indexesIn = ({ boundaries }: Pass): ExportedIndex[] =>
+    onlyCalls || flags["skip-indexes"]
+      ? []
+      : boundaries.indexes.map((each) => ({ ...each, prefix: options.names.prefix + each.prefix }));
   /** The steps that need the whole input. */
   const accept = async (read: Pass): Promise<void> => {
     if (store === null || onlyCalls) return;
     read.requireFit();
-    if (flags["skip-indexes"]) return;
-    const { prefix } = options.names;
-    const indexes = read.boundaries.indexes.map((each) => ({
-      ...each,
-      prefix: prefix + each.prefix,
-    }));
-    await createIndexes(store, indexes);
+    await prepareIndexes(store, indexesIn(read));
   };
   if (!isDry && size !== null) {
     const check = new Pass(input, { ...options, note() {}, noteUndecoded() {} }, layout);
@@ -305,7 +335,7 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
       `checking ${progressText(check.recordCount, check.source.bytesRead, size)}`;
     try {
       await check.read(async (put) => {
-        await repeats?.check(put);
+        if (!("kvStream" in put)) await repeats?.check(put);
         progress.show(text);
       });
       await accept(check);
@@ -317,26 +347,28 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
   const keep = cleanOnSignal(() => {
     progress.end();
     printNotes();
-    if (!isDry) printStderr(`kv: stopped; ${howToGoOn(writer)}`);
+    if (!isDry) printStderr(`kv: stopped; ${howToGoOn(writers)}`);
   });
   /** A document is checked as a whole before its first key is stored. */
-  const checked: Exported[] = [];
+  const checked: (Exported | StreamPart)[] = [];
   try {
     await pass.read(async (put, line) => {
       if (!isDry) pass.requireFit();
-      if (size === null) await repeats?.check(put);
+      if (size === null && !("kvStream" in put)) await repeats?.check(put);
       if (line === null) checked.push(put);
-      else await writer.add(put, line);
+      else await add(put, line);
       progress.show(() => progressText(writer.count, pass.source.bytesRead, size ?? 0));
     });
     if (size === null) await accept(pass);
     for (const put of checked) {
-      await writer.add(put, null);
+      await add(put, null);
       progress.show(() => progressText(writer.count, writer.count, checked.length));
     }
+    await streams.finish();
     await keys?.flush();
     // A job or a message of the input may have caused the newer values.
-    requireEqualValues(keys);
+    requireEqualValues(keys, streams.differing);
+    if (store !== null) await buildStrictIndexes(store, indexesIn(pass));
     await writer.flush();
     await repeats?.storeReceiptsOfCalls();
     await writer.finish();
@@ -345,9 +377,9 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
     progress.end();
     const explanation = isDry
       ? unstarted(error, shown, "nothing was stored")
-      : await explained(error, { shown, writer, keys, jobs });
+      : await explained(error, { shown, ...writers, keys, jobs });
     // The notes concern the keys that are stored too.
-    if (writer.count > 0 || keys?.differing) printNotes();
+    if (writer.count > 0 || keys?.differing || streams.differing) printNotes();
     throw explanation;
   }
   keep();
@@ -359,7 +391,7 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
   if (renames.unused.length > 0 && options.names.prefix !== "")
     options.note("the names in --rename-queue must include the text of --prefix");
   if (pass.recordCount === 0) options.note(`${shown} has no keys from line ${options.fromLine} on`);
-  const summary = counted(writer.count, "key", "keys");
+  const summary = keysAndStreams(writer.count, streams.count);
   if (isDry) printStderr(`(${summary}; nothing was stored)`);
   else await write(process.stdout, `imported ${summary}\n`);
   if (isUndecoded)
@@ -367,11 +399,12 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
   process.exit(exitCodes.done);
 }
 
-function requireEqualValues(keys: BatchWriter | null): void {
-  if (keys === null || keys.differing === 0) return;
-  const kept = counted(keys.differing, "key was", "keys were");
+function requireEqualValues(keys: BatchWriter | null, differingStreams = 0): void {
+  if (keys === null || keys.differing + differingStreams === 0) return;
+  const kept = withVerb(keys.differing, differingStreams);
+  const what = differingStreams === 0 ? "keys" : "keys and streams";
   throw new StartError(
-    `${kept} not imported; import again with --replace to overwrite existing keys, or with --if-absent to keep them`,
+    `${kept} not imported; import again with --replace to overwrite existing ${what}, or with --if-absent to keep them`,
     exitCodes.refused,
   );
 }
@@ -467,8 +500,42 @@ class Printer implements Batches {
   async flush(): Promise<void> {}
 }
 
-function howToGoOn({ count, line, hasOnlyCallsLeft }: PendingCallWriter, first = ""): string {
-  const done = `${counted(count, "key was", "keys were")} imported`;
+/** Prints the lines of streams instead of storing them. */
+class StreamPrinter {
+  count = 0;
+  readonly differing = 0;
+  readonly line = null;
+
+  async add(part: StreamPart): Promise<void> {
+    if ("first" in part) this.count++;
+    if (!(await write(process.stdout, `${jsonLine(part)}\n`))) process.exit();
+  }
+
+  async finish(): Promise<void> {}
+
+  notes(): string[] {
+    return [];
+  }
+}
+
+interface Writers {
+  readonly writer: PendingCallWriter;
+  readonly streams: Pick<StreamWriter, "count" | "line">;
+}
+
+function withVerb(keys: number, streams: number): string {
+  if (streams === 0) return counted(keys, "key was", "keys were");
+  return keys === 0
+    ? counted(streams, "stream was", "streams were")
+    : `${keysAndStreams(keys, streams)} were`;
+}
+
+function howToGoOn({ writer, streams }: Writers, first = ""): string {
+  const { count, hasOnlyCallsLeft } = writer;
+  // A stream is continued from its first line.
+  const line =
+    streams.line === null ? writer.line : Math.min(streams.line, writer.line ?? Infinity);
+  const done = `${withVerb(count, streams.count)} imported`;
   if (hasOnlyCallsLeft) return `${done}; ${first}continue with --only-calls`;
   return `${done}; ${first}${line === null ? "import again" : `continue with --from-line ${line}`}`;
 }
@@ -478,12 +545,16 @@ const firstSteps: Partial<Record<Failure["code"], string>> = {
   bad_request: "correct the input, and ",
   key_too_long: "correct the input, and ",
   too_large: "correct the input, and ",
+  duplicate: "correct one of the two values, or delete the index, and ",
   forbidden: "use a token with this right, and ",
   no_space: "make room, and ",
 };
 
-const refused = ({ message, failure }: StoreRefused, writer: PendingCallWriter): StartError =>
-  new StartError(`${message}; ${howToGoOn(writer, firstSteps[failure.code])}`, exitCodeOf(failure));
+const refused = ({ message, failure }: StoreRefused, writers: Writers): StartError =>
+  new StartError(
+    `${message}; ${howToGoOn(writers, firstSteps[failure.code])}`,
+    exitCodeOf(failure),
+  );
 
 /** The error for the user if the import cannot continue at a line. `result` says what was stored. */
 function unstarted(error: unknown, shown: string, result: string): unknown {
@@ -498,26 +569,32 @@ function unstarted(error: unknown, shown: string, result: string): unknown {
   return new UsageError(`${place} ${error.message}; ${result}`);
 }
 
-interface Stopped {
+interface Stopped extends Writers {
   readonly shown: string;
-  readonly writer: PendingCallWriter;
   readonly keys: BatchWriter | null;
   readonly jobs: JobWriter | null;
 }
 
 /** Stores the keys before a wrong line, but no jobs, and returns the error for the user. */
-async function explained(error: unknown, { shown, writer, keys, jobs }: Stopped): Promise<unknown> {
-  if (error instanceof StoreRefused) return refused(error, writer);
+async function explained(error: unknown, stopped: Stopped): Promise<unknown> {
+  const { shown, writer, streams, keys, jobs } = stopped;
+  if (error instanceof StoreRefused) return refused(error, stopped);
   if (!(error instanceof InputProblem) || error.line === null) {
-    const some = `${counted(writer.count, "key was", "keys were")} imported, but no jobs or messages`;
-    return unstarted(error, shown, writer.count === 0 ? "nothing was imported" : some);
+    const some = `${withVerb(writer.count, streams.count)} imported, but no jobs or messages`;
+    const result = writer.count + streams.count === 0 ? "nothing was imported" : some;
+    return unstarted(
+      error,
+      shown,
+      streams.line === null ? result : `${some}; a stream may be incomplete`,
+    );
   }
   try {
     await keys?.flush();
   } catch (other) {
-    return other instanceof StoreRefused ? refused(other, writer) : other;
+    return other instanceof StoreRefused ? refused(other, stopped) : other;
   }
   const before = counted(writer.count, "key before it was", "keys before it were");
-  const next = writer.firstLineFor(jobs?.firstHeldLine ?? error.line) ?? error.line;
+  const unstored = Math.min(jobs?.firstHeldLine ?? error.line, streams.line ?? error.line);
+  const next = writer.firstLineFor(unstored) ?? error.line;
   return unstarted(error, shown, `${before} imported; continue with --from-line ${next}`);
 }

@@ -22,6 +22,7 @@ import {
 } from "../../server/state/commands/job-rows.ts";
 import { queueOfGateRow, usedKey } from "../../server/state/jobs/job-gate.ts";
 import { laneOfState } from "../../server/state/jobs/job-groups.ts";
+import { isJobState } from "../../server/state/jobs/job-migration.ts";
 import { jobStateIn } from "../../server/state/jobs/job-state.ts";
 import { heldIdOf } from "../../server/state/jobs/reused-ids.ts";
 import { pageOfKey, recordIn } from "../../server/state/jobs/step-pages.ts";
@@ -62,6 +63,24 @@ export function queueOfPage({ key, value }: Pick<Exported, "key" | "value">): st
   if (queue === undefined || queueNameProblem(queue) !== null) return null;
   // A plain key may look like a page.
   return recordIn(value.subarray(0, value.indexOf(10))) === null ? null : queue;
+}
+
+/**
+ * Finds the rows of jobs in a list that has not asked for them, for `--skip-jobs`. Steps are always keys. Jobs are keys under a
+ * hold and during their migration, and a list within `QUEUE/due/` shows their states.
+ */
+export class SkippedJobs {
+  /** The keys of the values that the list has yet to show. A value follows the state of its job. */
+  readonly #valueKeys = new Set<string>();
+
+  /** Call it once for each row, in the order of the keys. */
+  skips(row: Pick<Exported, "key" | "value">): boolean {
+    const job = jobIn(row.key);
+    if (job === null) return this.#valueKeys.delete(row.key) || queueOfPage(row) !== null;
+    if (!isJobState(row.value)) return false;
+    this.#valueKeys.add(jobValueKey(job.queue, job.id));
+    return true;
+  }
 }
 
 /** Whether a keyspace with this layout can have the queue. `layout` is null without shards. */

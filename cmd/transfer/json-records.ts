@@ -9,6 +9,7 @@ import { wranglerEnd } from "./dumps.ts";
 import { atLine, BrokenEnd, InputProblem, keyNameOf, shortened } from "./entry.ts";
 import { hasBoundary } from "./export-boundaries.ts";
 import { isObject, parseExactly, type RecordFields } from "./record-fields.ts";
+import { isStreamLine } from "./stream-lines.ts";
 import { answerRecords, documentRecords, type JsonOptions } from "./json-document.ts";
 
 /** A record of the input, with the lines that it takes. */
@@ -68,7 +69,7 @@ export interface LineOptions {
   readonly onSkipped?: (record: InputRecord) => void;
 }
 
-const exportStart = '{"key":';
+const exportStarts = ['{"key":', '{"kvStream":'];
 
 export async function* jsonRecords(
   pieces: AsyncIterable<string>,
@@ -86,8 +87,10 @@ export async function* jsonRecords(
   const isSingle = second === undefined || second.text === wranglerEnd.trim();
   const objects = isList ? [] : start.map(({ text }) => parseExactly(text)).filter(isObject);
   const isRecord = (object: RecordFields): boolean =>
-    Object.hasOwn(object, keyNameOf(names)) || hasBoundary(object);
-  const mayBeExport = exportStart.startsWith(first.text.slice(0, exportStart.length));
+    Object.hasOwn(object, keyNameOf(names)) || hasBoundary(object) || isStreamLine(object);
+  const mayBeExport = exportStarts.some((each) =>
+    each.startsWith(first.text.slice(0, each.length)),
+  );
   if (second === undefined && objects.length === 0 && mayBeExport)
     throw new BrokenEnd(first.number, `is not valid JSON: ${shortened(first.text)}`);
   if (objects.length === 0 || (isSingle && !objects.some(isRecord))) {

@@ -13,6 +13,7 @@ export interface Skipped {
   readonly series: boolean;
   readonly denoKv: boolean;
   readonly jobs: boolean;
+  readonly streams: boolean;
 }
 
 interface Selection {

@@ -167,7 +167,7 @@ export const nodeFlags = {
   },
   limits: {
     value: "LIST",
-    help: `Limits of this node as NAME=N,…, such as watchersMax=${2 * defaultLimits.watchersMax}; GET /v1/status shows all`,
+    help: "Limits of this node as NAME=N,…, such as watchersMax=2500; GET /v1/status shows all",
     parse: parseLimits,
   },
   "secret-file": {

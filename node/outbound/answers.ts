@@ -37,8 +37,8 @@ export function failureOf(error: KvError): Failure {
   // For a missing key, the client has the revision 0, and a failure has no revision.
   const revision = error.revision === 0 ? undefined : error.revision;
   const more = { outcome, field, revision, succeeded, oldestRevision, leader, retryAfterSeconds };
-  const { keys, shard, refusal } = error;
-  const given = Object.entries({ ...more, keys, shard, refusal }).filter(
+  const { keys, shard, refusal, duplicate } = error;
+  const given = Object.entries({ ...more, keys, shard, refusal, duplicate }).filter(
     ([, value]) => value !== undefined,
   );
   const detail = withTokenAdvice(error.message);

@@ -15,6 +15,9 @@ const load = createRequire(import.meta.url);
 const plainModule = () => load("node:http") as typeof http;
 const secureModule = () => load("node:https") as typeof https;
 
+/** Without it, a node takes a list for a page of an export of 1.4.0 (`withJobsIfExport`). */
+export const userAgent = "kv";
+
 export class HttpTransport {
   /** Created for the first HTTP request. Idle connections of an agent do not keep the process alive. */
   #agent: http.Agent | null = null;
@@ -39,8 +42,7 @@ export class HttpTransport {
         // The URL parser would remove dot segments. Its `origin` may differ from the text, as with a default port.
         path: url.replace(/^https?:\/\/[^/]*/, ""),
         headers: {
-          // Without it, a node takes a list for a page of an export (`earlier-command.ts`).
-          "User-Agent": "kv",
+          "User-Agent": userAgent,
           ...(hasLength ? { "Content-Length": lengthOf(body) } : {}),
           ...(headers as Record<string, string>),
         },

@@ -90,7 +90,7 @@ async function executeCommand(
       return print(`bail ${settings.stopsAtError ? "on" : "off"}`);
     case "declared": {
       const store = runsInKeyspace(command.family) ? keyspace.store : ofCluster;
-      if (command.command.follow !== undefined) {
+      if (command.command.follow !== undefined && command.command.run === undefined) {
         const text = await printStream(store, command, { ...options, mode });
         // Without a signal, nothing would end the stream, so it was refused.
         return options.signal === undefined ? failed(text, "bad_request", mode) : print(text);
@@ -168,12 +168,12 @@ function unknownOutcomeOf({ command, family }: DeclaredQuestion): string {
   return command.isWrite ? `; ${advice}` : "";
 }
 
-const needsTerminal = (inShell: string): string =>
+const needsTerminal = ({ name }: DeclaredQuestion["command"]): string =>
   renderProblem({
     ok: false,
     column: null,
-    detail: "watch needs a terminal, because only Ctrl-C ends it",
-    advice: `in a shell: ${inShell}`,
+    detail: `${name.split(" ").at(-1)} needs a terminal, because only Ctrl-C ends it`,
+    advice: `in a shell: kv ${name}`,
   });
 
 /**
@@ -185,7 +185,7 @@ async function printStream(
   { command, values }: DeclaredQuestion,
   { signal, print: show, mode }: ExecuteOptions & { readonly mode: Mode },
 ): Promise<string> {
-  if (signal === undefined || show === undefined) return needsTerminal(`kv ${command.name}`);
+  if (signal === undefined || show === undefined) return needsTerminal(command);
   assert(command.follow !== undefined, "a stream has `follow`");
   const answer = await command.follow(store, values, signal);
   if (!answer.ok) return renderFailure(answer);
@@ -194,10 +194,11 @@ async function printStream(
     const lines: string[] = [];
     for (const event of batch) {
       if (event.type === "over") return renderFailure(event.failure);
-      if (event.text !== null) lines.push(mode === "json" ? jsonLine(event.json) : event.text);
+      const texts = [event.text, event.remark].filter((text) => typeof text === "string");
+      if (texts.length > 0) lines.push(mode === "json" ? jsonLine(event.json) : texts.join("\n"));
+      if (event.text !== null) count++;
     }
     if (lines.length > 0) await show(lines.join("\n"));
-    count += lines.length;
   }
   return `(${counted(count, "change", "changes")})`;
 }

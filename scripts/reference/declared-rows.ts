@@ -10,7 +10,6 @@ import { clientFlags, keyspaceFlags } from "../../node/config/endpoints.ts";
 import { flagHelp, flagUsage, type FlagTable } from "../../node/config/flag.ts";
 import { settableLimits } from "../../node/config/limit-settings.ts";
 import { nodeFlags } from "../../node/config/node-flags.ts";
-import { lineBytesMax } from "../../repl/parse/words.ts";
 import { admissionLimits } from "../../server/api/http/admission-limit.ts";
 import { http1Limits, shownHttp1Limits } from "../../server/api/http/http-limits.ts";
 import { servedOperations } from "../../server/app/openapi.ts";
@@ -92,21 +91,29 @@ function limits(): { name: string; value: number; meaning: string }[] {
     "server/state/commands/batch.ts": { batchPartsMax, batchResultBytesMax },
     "server/store/format/request-json.ts": { jsonDepthMax, jsonValuesMax },
   };
-  const meaning = commentOf("repl/parse/words.ts", "lineBytesMax");
-  return Object.entries(byFile)
-    .flatMap(([path, values]) =>
-      Object.entries(values).map(([name, value]) => ({
-        name,
-        value,
-        meaning: commentOf(path, name),
-      })),
-    )
-    .concat({ name: "promptLineBytesMax", value: lineBytesMax, meaning });
+  return Object.entries(byFile).flatMap(([path, values]) =>
+    Object.entries(values).map(([name, value]) => ({
+      name,
+      value,
+      meaning: commentOf(path, name),
+    })),
+  );
 }
 
-/** The manual leaves these out, because users cannot set them by name, and no request meets them. */
+/** The manual leaves these out, because users cannot set them by name, and need not size a request or a timeout by them. */
 const internalLimits: readonly string[] = [
   "tickMs",
+  "firstElectionTimeoutMs",
+  "heartbeatMs",
+  "restHeartbeatMs",
+  "readLeaseMs",
+  "leaderQuietMs",
+  "leaderQuietMsMax",
+  "heldTakesMax",
+  "requestsMax",
+  "uncommittedBytesMax",
+  "responseWaitMs",
+  "responseStallMs",
   "compareMs",
   "countRowsMax",
   "listGoneMax",

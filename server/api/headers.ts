@@ -105,18 +105,27 @@ const repeatable = { ok: true, idempotency: {} } as const;
  * the same key apart: they are equal if their methods, targets and bodies are equal.
  */
 export function idempotencyOf(
-  { method, headers }: RequestHead,
+  head: RequestHead,
   { target, body }: { readonly target: string; readonly body: Uint8Array },
 ): Result<{ readonly idempotency: Idempotency }> {
+  const keyed = idempotencyKeyOf(head);
+  if (!keyed.ok || keyed === repeatable) return keyed;
+  const hash = createHash("sha256").update(`${head.method} ${target}\n`).update(body);
+  const fingerprint = new Uint8Array(hash.digest());
+  return { ok: true, idempotency: { ...keyed.idempotency, fingerprint } };
+}
+
+/** The idempotency key without a fingerprint. The store then takes a hash of its command. */
+export function idempotencyKeyOf({
+  headers,
+}: RequestHead): Result<{ readonly idempotency: Idempotency }> {
   const idempotencyKey = headers.get(keyHeader);
   if (idempotencyKey === null) return repeatable;
   if (idempotencyKey.length > requestKeyBytesMax || !/^[ -~]+$/.test(idempotencyKey)) {
     const form = `1 to ${requestKeyBytesMax} printable ASCII characters`;
     return badRequest(`the \`${keyHeader}\` is invalid; use ${form}`, keyHeader);
   }
-  const hash = createHash("sha256").update(`${method} ${target}\n`).update(body);
-  const fingerprint = new Uint8Array(hash.digest());
-  return { ok: true, idempotency: { idempotencyKey, fingerprint } };
+  return { ok: true, idempotency: { idempotencyKey } };
 }
 
 // ------------------------------------------------------------------ others

@@ -14,6 +14,7 @@ import {
 import type { HttpEnv } from "../api/http/server.ts";
 import { bugAnswer, HttpDispatcher } from "../api/operations/dispatcher.ts";
 import type { HttpOptions } from "../api/operations/http-options.ts";
+import { mayStream } from "../api/operations/operation.ts";
 import { Routes } from "../api/operations/routes.ts";
 import type { Failure } from "../store/failure.ts";
 import { targetOf } from "../store/format/key-path.ts";
@@ -38,7 +39,7 @@ export function createDirect(options: HttpOptions, { mayThrow = false } = {}): D
     const { target } = head;
     const resource = routes.resourceOfHead(head);
     const operation = resource.operations.get(head.method);
-    if (operation === undefined ? !resource.isData : operation.mayStream === true) return null;
+    if (operation === undefined ? !resource.isData : mayStream(operation, target)) return null;
     const call = { head, target, body, requester };
     const answer = mayThrow
       ? dispatcher.answerOrThrow(resource, call)

@@ -10,6 +10,7 @@
  * `test/node/key-shortcut.test.ts` compares both ways.
  */
 
+import { withoutHolder } from "../api/access/holders.ts";
 import { otherCluster } from "../api/access/cluster-guard.ts";
 import type { Gate } from "../api/access/gate.ts";
 import { scopedTo } from "../api/access/key-scope.ts";
@@ -22,7 +23,8 @@ import { withTimedKeys } from "../api/operations/dispatcher.ts";
 import type { HttpOptions } from "../api/operations/http-options.ts";
 import { meantKeyspace, type KeyspaceRequest } from "../api/operations/keyspace-request.ts";
 import type { Answering } from "../api/operations/operation.ts";
-import { getAnswer, linearizable, putAnswer, unsupportedContent } from "../domains/keys/key.ts";
+import { unsupportedContent } from "../api/stored-content.ts";
+import { getAnswer, linearizable, putAnswer } from "../domains/keys/key.ts";
 import { encodePut, encodeRow, isShortRow, shortBytes } from "../domains/keys/short-answers.ts";
 import { defaultKeyspace } from "../state/catalog/catalog.ts";
 import { isPlainKeyPath, keyPathPrefix } from "../store/format/key-path.ts";
@@ -61,6 +63,7 @@ interface KeyCall {
   readonly head: Head;
   readonly key: string;
   readonly token: KnownToken | null;
+  readonly keyspace: string;
   /** Null for `default`. */
   readonly shard: OwnShard | null;
   /** Null for a get. */
@@ -87,7 +90,8 @@ export class KeyShortcut implements Shortcut {
     if (headers.hasRepeats || headers.namesLike(otherHeader).length > 0) return false;
     const key = target.slice(keyPathPrefix.length);
     const need = { kind: "key", action: isPut ? "write" : "read", key } as const;
-    const token = gate.tokenAtOnce(head, need, path?.name ?? defaultKeyspace);
+    const keyspace = path?.name ?? defaultKeyspace;
+    const token = gate.tokenAtOnce(head, need, keyspace);
     if (token === undefined) return false;
     if ((foreignRequest(head, node, token !== null) ?? otherCluster(head, node)) !== null)
       return false;
@@ -96,7 +100,7 @@ export class KeyShortcut implements Shortcut {
     if (path === null ? meantKeyspace(head) !== null : shard === null) return false;
     const options = isPut ? putOptionsOf(head, { target, body }, token) : null;
     if (options === null && (isPut || headers.has("idempotency-key"))) return false;
-    const call: KeyCall = { request, head, key, token, shard, options, answer: null };
+    const call: KeyCall = { request, head, key, token, keyspace, shard, options, answer: null };
     const done = (answer: KeyCall["answer"]): void => {
       call.answer = answer;
       if (this.#due.push(call) === 1) void Promise.resolve().then(this.#respondToAll);
@@ -138,12 +142,14 @@ export class KeyShortcut implements Shortcut {
     return true;
   }
 
-  #respond({ request, head, key, token, shard, options, answer }: KeyCall): void {
+  #respond({ request, head, key, token, keyspace, shard, options, answer }: KeyCall): void {
     const { gate, node } = this.#options;
+    const shown = (put: PutAnswer) =>
+      token === null ? put : withoutHolder(put, token.rightsIn(keyspace));
     const make = (found: StoreAnswer | null) =>
       options === null
         ? getAnswer(head, gate.lostAccess(token) ?? (found as GetAnswer), linearizable)
-        : putAnswer(key, found as PutAnswer, options);
+        : putAnswer(key, shown(found as PutAnswer), options);
     const made: Answering = answer instanceof Promise ? answer.then(make) : make(answer);
     const finished = shard?.finish(made) ?? made;
     request.respond(token === null ? finished : withTimedKeys(finished, head, node));

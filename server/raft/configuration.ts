@@ -37,7 +37,7 @@ export interface Member {
 export const membersMax = 64;
 /** Maximum characters of an address or an incarnation. */
 const textLengthMax = 256;
-/** Maximum number of retired incarnations. If there are more, the oldest is removed. */
+/** Maximum number of retired incarnations. If there are more, the oldest is removed. Its node then counts as new, and has no vote until it is added. */
 export const retiredMax = 64;
 /** Maximum number of features in force. */
 const featuresMax = 256;

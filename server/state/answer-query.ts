@@ -1,10 +1,11 @@
 /** Answers queries from the rows. Nothing changes, and there is no log entry. */
 
-import { duePrefixOf, mayBeOfJob } from "./commands/job-rows.ts";
+import { duePrefixOf, mayBeOfJob, partsOfToken } from "./commands/job-rows.ts";
 import type { KeyRange } from "./commands/key-range.ts";
 import { JobListing } from "./jobs/job-listing.ts";
+import { isMigrating } from "./jobs/job-migration.ts";
 import { JobView } from "./jobs/job-view.ts";
-import type { CountResult, Query, QueryResult } from "./commands/command.ts";
+import type { CountQuery, CountResult, Query, QueryResult } from "./commands/command.ts";
 import { resultBytesMax } from "./commands/transaction.ts";
 import type { Index } from "../raft/entry.ts";
 import { count, list } from "./keys/listing.ts";
@@ -33,6 +34,13 @@ function withJobs(counted: CountResult, rows: Rows, { start, end }: KeyRange): C
   return { ...counted, count: counted.count + jobs };
 }
 
+/** Counts the jobs that are still stored as keys. It reads no values, so it also counts a plain key whose name ends in a token. */
+function countKeyedJobs(rows: Rows, query: CountQuery): CountResult {
+  if (!isMigrating(rows)) return { type: "count", count: 0, rest: null };
+  const tokenAt = duePrefixOf(query.range)?.length;
+  return count(rows, query, (key) => partsOfToken(key.slice(tokenAt)) !== null);
+}
+
 /** `revision` is that of the rows. */
 export function answerQuery(
   stored: Rows,
@@ -54,6 +62,8 @@ export function answerQuery(
     case "list":
       return list(rows, query);
     case "count":
+      if (query.onlyJobs === true)
+        return withJobs(countKeyedJobs(rows, query), stored, query.range);
       return hasView ? count(rows, query) : withJobs(count(rows, query), stored, query.range);
     case "series":
       return lookUpSeries(rows, query);

@@ -5,7 +5,7 @@
  * look for that sentence. So the sentences of this file must not change, and `withDecodedReason` is their only reader.
  */
 
-import { failureReason, type Failure } from "./failure.ts";
+import { failureReason, type FailedOperation, type Failure } from "./failure.ts";
 
 export const noResponseRoomText: string =
   "the memory for responses on this node is full, because clients read many large responses; " +
@@ -25,16 +25,18 @@ export function withDecodedReason(failure: Failure): Failure {
 }
 
 /** The failure of a transaction whose operation at `position`, counted from 0, has failed with `cause`. */
-export const ofOperation = (cause: Failure, position: number): Failure => ({
+export const ofOperation = (
+  cause: Failure,
+  position: number,
+  rejection?: FailedOperation["rejection"],
+): Failure => ({
   ...cause,
   detail: `operation ${position + 1}: ${cause.detail}`,
-  [failureReason]: { kind: "operation", position, cause },
+  [failureReason]: { kind: "operation", position, cause, rejection },
 });
 
 /** Null unless one operation has failed a transaction. */
-export function failedOperationIn(
-  failure: Failure,
-): { readonly position: number; readonly cause: Failure } | null {
+export function failedOperationIn(failure: Failure): FailedOperation | null {
   const reason = failure[failureReason];
   return reason?.kind === "operation" ? reason : null;
 }

@@ -5,6 +5,7 @@
 
 import { stringifyJson } from "../../client/wire/users-json.ts";
 import type { NodeId } from "../raft/entry.ts";
+import type { Rejection } from "../state/commands/rejection.ts";
 
 /** Each code has one HTTP status. Clients rely on both, so no code is ever removed. */
 const statuses = {
@@ -24,6 +25,8 @@ const statuses = {
   method_not_allowed: 405,
   /** The operation is impossible for the current value, or a lock is held. */
   conflict: 409,
+  /** Another key has an equal value in a unique index. `duplicate` has the details. */
+  duplicate: 409,
   /** A method of an object has rejected the call with a `Refusal`. */
   refused: 409,
   /** The history before `oldestRevision` was discarded. */
@@ -46,7 +49,7 @@ const statuses = {
   wrong_host: 421,
   /** The node cannot keep up, or has no memory for the response; retry after `Retry-After`. */
   overloaded: 429,
-  /** A header or parameter that kv knows and does not support. */
+  /** A header or parameter that kv knows and does not support, or a feature that is not enabled. */
   not_implemented: 501,
   /** The node has found no leader in time. */
   no_leader: 503,
@@ -86,7 +89,28 @@ type FailureReason =
   /** With `compacted`: a node that has not responded may still have the revision. */
   | { readonly kind: "silentNodes" }
   /** One operation has failed its transaction. */
-  | { readonly kind: "operation"; readonly position: number; readonly cause: Failure };
+  | ({ readonly kind: "operation" } & FailedOperation);
+
+export interface FailedOperation {
+  /** Counted from 0. */
+  readonly position: number;
+  readonly cause: Failure;
+  /** Set if the state machine has rejected the operation. */
+  readonly rejection?: Rejection | undefined;
+}
+
+/** The details of the code `duplicate`. */
+export interface Duplicate {
+  /** The prefix of the index. */
+  readonly prefix: string;
+  readonly fields: readonly string[];
+  /** The key whose value was rejected. */
+  readonly key: string;
+  /** The value of each field. Long texts are cut. */
+  readonly values: readonly (null | boolean | number | string)[];
+  /** The key that has these values. Missing unless the token may read it. */
+  readonly holder?: string | undefined;
+}
 
 export interface Failure {
   readonly ok: false;
@@ -111,6 +135,7 @@ export interface Failure {
   readonly keys?: readonly [string, string];
   /** In a keyspace with several shards: the one that cannot serve. */
   readonly shard?: number;
+  readonly duplicate?: Duplicate;
   /** With `refused`: the code and the data that the method has given. */
   readonly refusal?: { readonly code?: string; readonly data?: unknown };
 }

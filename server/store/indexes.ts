@@ -27,14 +27,22 @@ export const indexStatusSchema = namedObject("IndexStatus", {
   prefix: v.string(),
   fields: frozenList(v.string()),
   flat: v.boolean(),
+  unique: optionalField(v.boolean(), "Present if the index is unique."),
   state: documented(
-    v.picklist(["building", "ready", "dropping", "incomplete"]),
-    "`incomplete`: a shard lacks the index. Create or delete it again.",
+    v.picklist(["building", "blocked", "ready", "dropping", "incomplete"]),
+    "`blocked`: correct the key in `blocked`, and create the index again. `incomplete`: a shard lacks the index. Create or delete it again.",
   ),
-  entries: documented(natural, "The indexed keys. Deleted keys count until they are swept."),
+  entries: documented(
+    natural,
+    "The indexed keys, or the elements of their arrays. Deleted keys count until they are swept.",
+  ),
   skipped: documented(natural, "The keys whose values are no JSON objects."),
   builtThrough: optionalField(v.string(), "The last key that the build has read."),
   paused: optionalField(v.picklist(["quota", "disk"]), "The build waits for space."),
+  blocked: optionalField(
+    v.object({ key: v.string(), holder: v.optional(v.string()) }),
+    "The build has stopped at `key`, which has the value of `holder`. Without `holder`, it has too many elements or levels.",
+  ),
 });
 
 export type IndexStatus = ValueOf<typeof indexStatusSchema>;
@@ -50,7 +58,7 @@ type Answer<T> = Promise<Result<T & { readonly revision: Index }>>;
 
 /** The caller checks definitions and queries. `rows` and `count` fail unless the index is ready. */
 export interface IndexPort {
-  /** Does not wait for the build. */
+  /** Does not wait for the build. A blocked build continues. */
   create(
     definition: FieldIndexDefinition,
     options?: OnceOptions,

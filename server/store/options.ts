@@ -108,6 +108,8 @@ export interface CountOptions extends ReadOptions, RowSelection {
   readonly isPartial?: boolean;
   /** Also counts each job, as a deletion does. Only without `revision`. */
   readonly withJobs?: boolean;
+  /** Counts the jobs in a range within `QUEUE/due/`, and no other keys. Only without `revision`. */
+  readonly onlyJobs?: boolean;
   /** `next` of the part before. */
   readonly from?: string;
 }

@@ -22,7 +22,10 @@ export function namedIn({ conditions, then, otherwise }: TransactionCommand): Na
     const name = isQueue ? nameOfQueue(key) : key;
     if (name !== null) keys.push(name);
   };
-  for (const { kind, key } of conditions) add(key, kind === "holder");
+  for (const each of conditions) {
+    if (each.kind === "unchanged") ranges.push(each.list.range);
+    else add(each.key, each.kind === "holder");
+  }
   for (const each of [...then, ...otherwise]) {
     if ("key" in each) add(each.key, each.op === "join" || "token" in each);
     if (each.op === "putJob")

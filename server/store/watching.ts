@@ -18,7 +18,7 @@ export interface WatchOptions extends RowSelection {
   readonly before?: boolean;
   /** The watch ends after this time. */
   readonly forMs?: number;
-  /** The program may do nothing else, as visitors of a web page. Such programs get only a part of the places. */
+  /** The program may do nothing else, as visitors of a web page, or it reads a stream. Such programs get only a part of the places. */
   readonly mayOnlyWatch?: boolean;
   /** Ends the watch. */
   readonly signal?: AbortSignal;

@@ -53,7 +53,7 @@ test("a step that catches the error of its transaction writes nothing, and fails
         }),
       { signal: stop.signal, onError: () => {} },
     );
-    assert.match((await kvErrorOf(added.result())).message, "lacks a part");
+    assert.match((await kvErrorOf(added.result())).message, "`do` takes objects");
     assert.is(await kv.get("debit"), undefined);
     stop.abort();
     await working;

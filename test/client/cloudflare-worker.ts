@@ -11,6 +11,7 @@ export function workerOf(endpoint: string): (id: string) => Promise<unknown[]> {
   const names = kv.keyspace("shop").typed(json<string>(), "name/");
   const [mail, visits, { series }] = [kv.jobs("mail"), kv.object(counter, "visits"), kv];
   const byOwner = kv.keyspace("shop").typed(json<{ owner: string }>(), "cart/").index(["owner"]);
+  const log = kv.stream("log", json<string>());
   return async (id) => {
     const changes = kv.watch({ key: `own/${id}` });
     // Other requests begin meanwhile. This request has to keep its client, which knows of the watch.
@@ -31,6 +32,13 @@ export function workerOf(endpoint: string): (id: string) => Promise<unknown[]> {
       byOwner.first({ equals: [id] }),
     ]);
     if (cart?.key !== id) throw new Error(`the index lacks the cart ${id}`);
+    const { offset } = await log.append("first");
+    await Promise.all([log.append(id), kv.transact((tx) => tx.append(log, `${id}!`))]);
+    for await (const { messages } of log.read({ after: offset })) if (messages.includes(id)) break;
+    const events = await log.respond(new Request(`http://app/?offset=${offset}&live=sse`));
+    const reader = events.body?.getReader();
+    if ((await reader?.read())?.done !== false) throw new Error("the response has no event");
+    await reader?.cancel();
     series.count("requests");
     await series.flush();
     return [own?.text(), change?.text(), (await names.get(id))?.value];

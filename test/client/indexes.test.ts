@@ -121,7 +121,9 @@ test("values that JSON would change and unknown options are rejected without a r
   await assertRejects("equals", () => ranking.list({ equals: "red" as never }));
   await assertRejects("wait", () => ranking.create({ wait: "5s" as never }));
   await assertRejects("fields", () => playersOf(kv).index(["team,score" as never]));
-  await assertRejects("unique", () => playersOf(kv).index(["team"], { unique: true } as never));
+  await assertRejects("unique", () => playersOf(kv).index(["team"], { unique: 1 } as never));
+  await assertRejects("sparse", () => playersOf(kv).index(["team"], { sparse: true } as never));
+  await assertRejects("flat", () => kv.objects("order").index(["a"], { flat: false } as never));
   await assertRejects("equals", () => kv.objects("order").list({ equals: ["open"] } as never));
   assert.equal(asked, []);
 });

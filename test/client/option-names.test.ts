@@ -21,7 +21,7 @@ type Methods = Omit<Client, "mirror"> &
   Pick<Service, "changes"> & { [M in keyof Jobs as `jobs.${M}`]: Jobs[M] } & {
     [M in keyof Series as `series.${M}`]: Series[M];
   } & { [M in keyof KindObjects as `objects.${M}`]: KindObjects[M] } & {
-    [M in keyof FieldIndex<Entry> as `index.${M}`]: FieldIndex<Entry>[M];
+    [M in keyof FieldIndex<Entry> & string as `index.${M}`]: FieldIndex<Entry>[M];
   } & {
     "job.giveBack": Job["giveBack"];
     "job.waitFor": ResumableJob["waitFor"];
@@ -58,6 +58,8 @@ const calls: Readonly<Record<string, (kv: Client, options: never) => unknown>> =
   touch: (kv, options) => kv.touch("k", "1s", options),
   getAndDelete: (kv, options) => kv.getAndDelete("k", options),
   commit: (kv, options) => kv.txn().do({ op: "get", key: "k" }).commit(options),
+  transact: (kv, options) => kv.transact((tx) => tx.get(kv.typed(json()), "k"), options),
+  "tx.put": (kv, options) => kv.transact((tx) => tx.put(kv.typed(json()), "k", 1, options)),
   watch: (kv, options) => kv.watch({ key: "k" }, options).next(),
   lease: (kv, options) => kv.lease("1s", options),
   lock: (kv, options) => kv.lock("l", options),
@@ -79,6 +81,11 @@ const calls: Readonly<Record<string, (kv: Client, options: never) => unknown>> =
   "jobs.list": (kv, options) => kv.jobs("q").list("due", options).next(),
   "jobs.result": (kv, options) => kv.jobs("q").result("a", options),
   "jobs.pause": (kv, options) => kv.jobs("q").pause(options),
+  "jobs.progress": (kv, options) => kv.jobs("q").progress("a", options),
+  "stream.append": (kv, options) => kv.stream("s").append(1, options),
+  "stream.delete": (kv, options) => kv.stream("s").delete(options),
+  "stream.info": (kv, options) => kv.stream("s").info(options),
+  "stream.read": (kv, options) => kv.stream("s").read(options).next(),
   "objects.list": (kv, options) => kv.objects("k").list(options).next(),
   "objects.rows": (kv, options) => kv.objects("k").rows("a", options).next(),
   "objects.delete": (kv, options) => kv.objects("k").delete("a", options),

@@ -44,6 +44,31 @@ test("results of a transaction have the types of their operations", () =>
     assert.equal([succeeded, got.entry?.text(), sum.value], [true, "1", 1]);
   }));
 
+test("`tx` has the types of its stores, indexes and queues", () =>
+  withStore(async (kv) => {
+    type User = { age: number };
+    const [users, queue] = [kv.typed(json<User>(), "u/"), kv.jobs("q", json<number>())];
+    const byAge = users.index(["age"]);
+    await byAge.create();
+    const result = await kv.transact(async (tx) => {
+      typed<User | undefined>().is(await tx.get(users, "a"), true);
+      typed<TypedEntry<User>[]>().is(await tx.list(users, { prefix: "a" }), true);
+      typed<TypedEntry<User>[]>().is(await tx.list(byAge, { equals: [7], limit: 1 }), true);
+      const wrong = () => {
+        // @ts-expect-error: the field is a number
+        void tx.list(byAge, { equals: ["7"] });
+        // @ts-expect-error: the value lacks `age`
+        tx.put(users, "a", {});
+        // @ts-expect-error: the queue takes numbers
+        tx.add(queue, "7");
+      };
+      return wrong.length;
+    });
+    typed<number>().is(result, true);
+    typed<undefined>().is(await kv.transact((tx) => tx.do({ op: "incr", key: "n" })), true);
+    assert.is(result, 0);
+  }));
+
 test("with conditions, `succeeded` tells which results there are", () =>
   withStore(async (kv) => {
     const run = () =>

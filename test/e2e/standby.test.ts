@@ -68,6 +68,9 @@ scenario("a standby follows under load, answers local reads, and is promoted", a
   await changes.cancel();
   const write = await standby.put("doc", "new");
   assert.equal([write.status, write.json()["outcome"]], [421, "not_applied"]);
+  const exported = await kvAt(scope, standby, "export");
+  assert.is(exported.code, 1);
+  assert.match(exported.text, /cannot read a standby, .* its source \(\S*127\.0\.0\.1:\d+\)/);
   await until("the standby counts what it lacks", standbyCatchUpMs, async () => {
     return /^following .* behind/.test((await kvAt(scope, standby, "standby")).text);
   });

@@ -130,6 +130,61 @@ scenario("an empty input is an error, but an export without keys is not", async 
     assert.match(await run(`$kv index create ${prefix}keyless/ a`), /^0 exists/);
 });
 
+scenario(
+  "an import builds unique indexes after its keys, and fails at a duplicate",
+  async (scope) => {
+    const { kv, run, keysOf } = setUp(scope);
+    for (const name of ["ada", "bob"])
+      await kv.put(`one/${name}`, `{"mail":"${name}@","tags":["a"]}`);
+    await run(`$kv index create one/ mail --unique; $kv index create one/ 'tags[]'
+    $kv export one/ > file; sed s/bob@/ada@/ file > twice`);
+    for (const again of [1, 2])
+      assert.is(await run("$kv import file --prefix 1"), "0 imported 2 keys\n", `import ${again}`);
+    assert.is(await run("$kv index find 1one/ 'tags[]' a --count"), "0 2\n");
+    assert.match(await run(`$kv put 1one/eve '{"mail":"ada@"}'`), /^1 .*unique/);
+
+    for (const [prefix, input] of [
+      [2, "twice"],
+      [3, "< twice"],
+    ]) {
+      const blocked = await run(`$kv import --prefix ${prefix} ${input}`);
+      assert.match(blocked, new RegExp(`^1 .*${prefix}one/bob.*--if-absent`));
+      assert.is((await keysOf(`${prefix}one/`)).length, 2);
+      assert.is(await run(`$kv index find ${prefix}one/ 'tags[]' a --count`), "0 2\n");
+    }
+    await kv.put("2one/bob", '{"mail":"bob@"}');
+    assert.match(await run("$kv import twice --prefix 2 --if-absent"), /^0 /);
+    assert.match(await run("$kv index list 2one/"), /mail --unique +ready/);
+
+    await run("$kv index create 4one/ mail --unique");
+    for (const flag of ["", "--replace", "--if-absent"])
+      assert.match(
+        await run(`$kv import twice --prefix 4 ${flag}`),
+        /^1 .*4one\/bob.*unique.*delete the index/,
+      );
+
+    await createKeyspaceAt(cluster().node(1), { name: "parts", replicas: 1, shards: 2 });
+    assert.match(await run("$kv import file --keyspace parts"), /^2 .*shard key.*--skip-indexes/);
+    assert.is(await kv.keyspace("parts").count(), 0);
+    assert.match(
+      await run("$kv import file --keyspace parts --prefix '{a}'"),
+      /^0 imported 2 keys/,
+    );
+  },
+);
+
+scenario("an import without admin stores no key if it needs a new unique index", async (scope) => {
+  const own = await Cluster.start(scope, { size: 1 });
+  const script = scripts(scope, `127.0.0.1:${own.node(1).httpPort}`);
+  await script(`$kv put u/1 '{"a":1}'; $kv index create u/ a --unique; $kv export u/ > file
+    $kv token create root --admin --out root
+    KV_TOKEN_FILE=root $kv token create app --write u/ --write new/ --out app`);
+  const run = (command: string) => script(`KV_TOKEN_FILE=app $kv ${command}`);
+  assert.match((await run("import file --prefix new/")).err, /admin.*--skip-indexes/);
+  assert.is((await run("get new/u/1")).code, 1);
+  assert.is((await run("import file")).out, "imported 1 key\n");
+});
+
 scenario("an import that continues at a line checks the end of the export", async (scope) => {
   const { kv, run } = setUp(scope);
   for (const key of "abcd") await kv.put(`rest/${key}`, "v");

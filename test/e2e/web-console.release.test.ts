@@ -55,6 +55,7 @@ const views = {
   "#objects?kind=show&id=nothing": "This object has no stored state.",
   "#queues": "mail/eu",
   "#queues?name=mail/eu": "to Ada",
+  "#queues?name=mail/eu&show=groups": "No group is at its limit.",
   "#queues?name=mail/eu&show=failed": "to <b>Dan</b>",
   "#queues?name=nothing": "No job is due.",
   "#locks": "There are no elections now.",
@@ -142,6 +143,41 @@ function scenarios(path: string): void {
     assert.is(await button(page, "Delete folder…").count(), 0);
     assert.equal(await findingsOf(page), []);
   });
+
+  scenario(
+    "a unique index of an array shows its blocked build, and rejects a duplicate",
+    async (scope) => {
+      const node = scene().cluster.node(1);
+      for (const id of [1, 2]) await node.mustPut(`member/m${id}`, `{"mails":["ada","a${id}"]}`);
+      const create = () => node.ask("PUT", "/v1/indexes?prefix=member/&fields=mails[]&unique=true");
+      await create();
+      const page = await opened(scope, "#keys?prefix=member/");
+      await page
+        .getByRole("combobox", { name: "Index" })
+        .selectOption("member/ by mails[] (unique)");
+      await page
+        .getByText("The build is blocked: member/m2 has the same values as member/m1.")
+        .waitFor();
+      assert.equal(await findingsOf(page), []);
+      await node.mustPut("member/m2", '{"mails":["bob"]}');
+      await create();
+      await page.getByText("Enter one element of mails[]").waitFor();
+      await page.getByRole("textbox", { name: "mails[] equals" }).fill("bob");
+      await button(page, "Find").click();
+      await page.getByText("Found 1 key.").waitFor();
+      await page.getByRole("link", { name: "m2" }).click();
+      await button(page, "Edit").click();
+      await valueField(page).fill('{"mails":["ada"]}');
+      await button(page, "Save").click();
+      await page
+        .getByRole("alert")
+        .getByText(/m2" would have the same value as another key in the unique index/)
+        .waitFor();
+      await valueField(page).fill('{"mails":["eve"]}');
+      await button(page, "Save").click();
+      await page.getByText("Saved.").waitFor();
+    },
+  );
 
   scenario(
     "the versions of a deleted key lead to its old value and its old folder",

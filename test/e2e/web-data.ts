@@ -1,10 +1,11 @@
 /** Jobs and objects in every state, and large folders, for the tests and pictures of the console. No service runs, so they stay as they are. */
 
 import * as assert from "uvu/assert";
-import { connect, type Client } from "../../client/client.ts";
+import { connect, type Client, type ResumableJob } from "../../client/client.ts";
 import { callWrites, type CallPlace, type StoredCall } from "../../client/objects/call-rows.ts";
 import type { ClusterNode } from "./cluster.ts";
 import type { Scope } from "./scope.ts";
+import { until } from "./wait.ts";
 
 const contentType = "application/json";
 const minuteMs = 60_000;
@@ -97,6 +98,57 @@ export async function addJobsAndObjects(
   const kv = clientAt(scope, node, keyspace);
   await Promise.all([addJobs(kv, node, keyspace), addObjects(kv)]);
   return kv;
+}
+
+export interface StuckOrder {
+  /** The ids of the children: one has finished, one has failed, and one is due. */
+  readonly children: Readonly<Record<"tea" | "cups" | "pot", string>>;
+}
+
+/** Adds a job to `{shop}/orders` that has a step with a failed try, and waits for a signal and for a child in `{shop}/parcels`. Some names begin with `markup`. */
+export async function addStuckOrder(kv: Client, id: string, markup = ""): Promise<StuckOrder> {
+  const [orders, parcels] = [kv.jobs("{shop}/orders"), kv.jobs("{shop}/parcels")];
+  await orders.add('{"customer":"Ada","items":["tea","cups","pot"]}', { id, contentType });
+  let tries = 0;
+  const charge = (): object => {
+    if (++tries === 1) throw new Error("the bank is busy");
+    return { note: "paid by card ".repeat(20), receipt: `${markup}R-77` };
+  };
+  const notify = (): never => {
+    throw new TypeError("fetch failed", { cause: new Error("connect ECONNREFUSED") });
+  };
+  const handler = async (job: ResumableJob): Promise<void> => {
+    await job.step(`${markup}charge`, charge, { retry: [1] });
+    await job.step("notify", notify, { retry: [] }).catch(() => {});
+    await Promise.all([
+      job.children("pack", parcels, ["tea", "cups", "pot"]),
+      job.waitFor(`${markup}approval`, { timeout: "3d" }),
+    ]);
+  };
+  const worker = orders.work(handler, { onError: () => {} });
+  const waits = () =>
+    until("the order waits", 60_000, async () => (await orders.get(id))?.waitsFor);
+  await waits();
+  const [tea, cups, pot] = (await Array.fromAsync(parcels.list("due"))).map((job) => job.id);
+  assert.ok(tea && cups && pot);
+  await (await parcels.take())?.finish({ result: "box of tea" });
+  await (await parcels.take())?.fail("out of cups");
+  // The end of a child wakes the order, because it might be the signal.
+  await waits();
+  await worker.stop();
+  return { children: { tea, cups, pot } };
+}
+
+/** Adds three jobs to a group with a limit of 1. The first one, whose id is `holder`, waits an hour for its next try. */
+export async function addHeldUpGroup(
+  kv: Client,
+  queue: string,
+  { group, holder }: { readonly group: string; readonly holder: string },
+): Promise<void> {
+  const jobs = kv.jobs(queue);
+  for (const id of [holder, `${holder} second`, `${holder} third`])
+    await jobs.add("ping", { id, group, groupMax: 1 });
+  await (await jobs.take())?.giveBack({ delay: "1h", error: "503 Service Unavailable" });
 }
 
 /** Makes a token. The first one closes the cluster. */

@@ -65,11 +65,45 @@ function scenarios(path: string): void {
       await page.getByRole("dialog").innerText(),
       "the jobs and schedules of the queues",
     );
-    await confirmFolder(page, "work/", "Delete 3 keys and jobs");
-    await page.getByText("Deleted 3 keys and jobs from work/.").waitFor();
+    await confirmFolder(page, "work/", "Delete 1 key and 2 jobs");
+    await page.getByText("Deleted 1 key and 2 jobs from work/.").waitFor();
     assert.equal(
       [(await kv.jobs("work/mail").count()).due, await kv.get("work/z")],
       [0, undefined],
+    );
+  });
+
+  scenario("a folder with only jobs leads to its queues, and is deleted", async (scope) => {
+    const jobs = scene().kv.jobs("chores/mail");
+    for (const value of "ab") await jobs.add(value);
+    const page = await opened(scope, "#keys?prefix=chores/");
+    await linkIn(page, "Show the queues").click();
+    await linkIn(page, "chores/mail").waitFor();
+    await page.goBack();
+    await button(page, "Delete folder…").click();
+    await confirmFolder(page, "chores/", "Delete 2 jobs");
+    await page.getByText("Deleted 2 jobs from chores/.").waitFor();
+    assert.is((await jobs.count()).due, 0);
+    await visit(page, "#keys?prefix=chores/");
+    await page.getByText("There are no keys here.").waitFor();
+    assert.is(await button(page, "Delete folder…").count(), 0);
+  });
+
+  scenario("a space at the edge of a name is visible", async (scope) => {
+    const { kv } = scene();
+    for (const name of [" a", "a", "a ", "a b"]) await kv.put(`spaced/${name}`, "1");
+    const page = await opened(scope, "#keys?prefix=spaced/");
+    await linkIn(page, "a b").waitFor();
+    const names = await page.locator("main td a").allInnerTexts();
+    assert.equal(names, ["\\u{20}a", "a", "a\\u{20}", "a b"]);
+    await linkIn(page, "a\\u{20}").click();
+    await button(page, "Delete…").click();
+    assert.is(await page.locator("dialog code").innerText(), "spaced/a\\u{20}");
+    await answerDialog(page, "Delete");
+    await page.getByText("Deleted spaced/a").waitFor();
+    assert.equal(
+      [await kv.get("spaced/a "), await kv.count({ prefix: "spaced/" })],
+      [undefined, 3],
     );
   });
 

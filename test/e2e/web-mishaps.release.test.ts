@@ -190,17 +190,22 @@ function scenarios(path: string): void {
     await scene().kv.put("notes/2026", "a title");
     const page = await opened(scope, "#objects?kind=notes&id=2026");
     await page.getByText("a title").waitFor();
+    await page.getByText("This key has no JSON object").waitFor();
     assert.is(await deleteButton(page).count(), 0);
   });
 
-  scenario("the question before a deletion has the number of keys in the folder", async (scope) => {
-    const { kv } = scene();
-    await kv.put("mail/us", '{"paused":false}', { contentType });
-    await kv.jobs("mail/us").add("a");
-    const page = await opened(scope, "#objects?kind=mail&id=us");
-    await deleteButton(page).click();
-    assert.match(await page.getByRole("dialog").innerText(), "2 keys below mail/us/");
-  });
+  scenario(
+    "the question before a deletion counts the keys and jobs in the folder",
+    async (scope) => {
+      const { kv } = scene();
+      await kv.put("mail/us", '{"paused":false}', { contentType });
+      await kv.put("mail/us/note", "");
+      await kv.jobs("mail/us").add("a");
+      const page = await opened(scope, "#objects?kind=mail&id=us");
+      await deleteButton(page).click();
+      assert.match(await page.getByRole("dialog").innerText(), "1 key and 1 job below mail/us/");
+    },
+  );
 
   scenario("a key whose folder is on several shards is not deleted as an object", async (scope) => {
     const deep = clientAt(scope, scene().node, "deep");

@@ -51,49 +51,6 @@ function scenarios(path: string): void {
     },
   );
 
-  scenario("a queue shows the job that holds up a group", async (scope) => {
-    const { kv } = scene();
-    const job = {
-      op: "addJob",
-      queue: "{hooks}",
-      value: "ping",
-      group: "<b>7",
-      groupMax: 1,
-    } as const;
-    await kv.txn().do(job, job, job).commit();
-    await (await kv.jobs(job.queue).take())?.giveBack({ delay: "1h" });
-    const page = await opened(scope, "#queues?keyspace=shop");
-    await tableRow(page, /hooks.* 2 jobs waiting in groups$/).waitFor();
-    await linkIn(page, "{hooks}").click();
-    await tableRow(page, / ping group <b>7 waits for earlier jobs/)
-      .first()
-      .waitFor();
-    await linkIn(page, "Later 1").click();
-    await tableRow(page, / ping group <b>7 holds up 2 jobs/).waitFor();
-  });
-
-  scenario("a queue shows what a job waits for, and its steps as text", async (scope) => {
-    const jobs = scene().kv.jobs("{orders}");
-    await jobs.add("pears", { id: "order 41" });
-    const stop = new AbortController();
-    const working = jobs.work(
-      async (job) => {
-        await job.step("<i>charge", () => "<b>paid");
-        await job.waitFor("<u>approval", { timeout: "3d" });
-      },
-      { signal: stop.signal },
-    );
-    const page = await opened(scope, "#queues?keyspace=shop&name={orders}&show=later");
-    await tableRow(page, / pears Steps of job order 41 waits for <u>approval since /).waitFor();
-    stop.abort();
-    await working;
-    await linkIn(page, "Steps of job order 41").click();
-    await tableRow(page, /<i>charge step done .*"<b>paid"/).waitFor();
-    await tableRow(page, /<u>approval waitFor until /).waitFor();
-    await jobs.cancel("order 41");
-    await page.getByText("This job has ended").waitFor();
-  });
-
   scenario("jobs are shown by their stage, and are retried and deleted", async (scope) => {
     const mails = scene().kv.jobs("mail/eu");
     const page = await opened(scope, "#queues?keyspace=shop");
@@ -232,6 +189,23 @@ function scenarios(path: string): void {
       left.filter((key) => !/\/(?:message|outgoing)\//.test(key)),
       ["show/<b>lear"],
     );
+  });
+
+  scenario("an object without a content type is deleted, after a new count", async (scope) => {
+    const { kv } = scene();
+    await kv.put("cart/ada", '{"items":1}');
+    await kv.put("cart/ada/lamp", "1");
+    const page = await opened(scope, "#objects?keyspace=shop&kind=cart&id=ada");
+    await page.getByRole("button", { name: "Delete object…" }).click();
+    await page.getByText("1 key below cart/ada/").waitFor();
+    await kv.put("cart/ada/desk", "1");
+    await page.getByLabel("Type ada to confirm").fill("ada");
+    await answerDialog(page, "Delete");
+    await page.getByText(/nothing was deleted.* 2 keys below cart\/ada\//).waitFor();
+    assert.is(await kv.count({ prefix: "cart/" }), 3);
+    await answerDialog(page, "Delete");
+    await page.getByText("Deleted cart/ada.").waitFor();
+    assert.is(await kv.count({ prefix: "cart/" }), 0);
   });
 
   scenario("a failed job keeps the lines of its error, and its buttons in view", async (scope) => {

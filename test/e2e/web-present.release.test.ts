@@ -126,6 +126,7 @@ function scenarios(path: string): void {
     "changes",
     "objects",
     "queues",
+    "queues?name=mail&job=a",
     "series",
     "locks",
     "tokens",

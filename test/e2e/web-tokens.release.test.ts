@@ -261,6 +261,50 @@ forEachEntrance(({ scenario, cluster, opened }) => {
     assert.is((await cluster().node(1).get("app/b")).text, "typed");
   });
 
+  scenario("Log out asks about a draft first, and then drops it", async (scope) => {
+    const { token } = await made({ write: ["app/"] });
+    const page = await loggedIn(scope, "#key?name=app/a", token);
+    const answerLogOut = async (name: string): Promise<void> => {
+      await button(page, "shop").click();
+      await button(page, "Log out").click();
+      await page.getByRole("dialog", { name: "Log out?" }).getByRole("button", { name }).click();
+    };
+    await button(page, "Edit").click();
+    await valueField(page).fill("typed");
+    await answerLogOut("Cancel");
+    assert.is(await page.evaluate(() => sessionStorage.getItem("token")), token);
+    assert.is(await valueField(page).inputValue(), "typed");
+    await Promise.all([page.waitForEvent("load"), answerLogOut("Log out")]);
+    await logInWith(page, token);
+    assert.is(await shownValue(page), "app/a");
+    assert.is(await valueField(page).count(), 0);
+    assert.is((await cluster().node(1).get("app/a")).text, "app/a");
+  });
+
+  scenario("Changes, Series and Locks keep to the prefixes of a token", async (scope) => {
+    const { token } = await made({ read: ["one/", "two/"] });
+    const page = await loggedIn(scope, "#changes", token);
+    const errors = page.locator("main [role=alert]");
+    const showsChangeOf = async (key: string): Promise<void> => {
+      await page.getByText("Waiting for changes.").waitFor();
+      await cluster().node(1).mustPut(key, "1");
+      await linkIn(page, key).waitFor();
+      assert.is(await errors.count(), 0);
+    };
+    await showsChangeOf("one/a");
+    await linkIn(page, "two/").click();
+    await page.getByText("This view shows only one/").waitFor({ state: "detached" });
+    await showsChangeOf("two/a");
+    await post("/v1/series", { values: [{ name: "one/visits", value: 1 }] });
+    await visit(page, "#series");
+    await page.getByText("one/visits").waitFor();
+    await linkIn(page, "two/").click();
+    await page.getByText("There are no series here.").waitFor();
+    assert.is(await errors.count(), 0);
+    await linkIn(page, "Locks").click();
+    await page.getByText("There are no locks now that this token may read.").waitFor();
+  });
+
   scenario("a reader sees the locks of all its prefixes, and no button or error", async (scope) => {
     const { token } = await made({ read: ["app/", "web/"], monitor: true });
     for (const name of ["app%2Fl", "web%2Fl"]) await post(`/v1/locks/${name}`, { ttl: "10m" });

@@ -70,6 +70,9 @@ const scansOf: Record<string, Read[]> = {
   getJobSteps: [ask("/v1/jobs/long/steps?id=a")],
   series: [ask("/v1/series?names&limit=1000")],
   indexRows: ["", "&count"].map((shape) => ask(`/v1/indexes/rows?prefix=i/&fields=a${shape}`)),
+  readStream: [ask("/v1/stream/log")],
+  listStreams: [ask("/v1/streams?limit=1000")],
+  listAppends: [ask("/v1/streams/appends?name=log")],
   denoRead: [(server) => denoOf(server).read("", [denoRange])],
 };
 
@@ -131,6 +134,9 @@ async function fill(server: LabServer): Promise<number> {
     (at) => `long/job/a.steps${String(at).slice(-3)}`,
     '{"name":"a","at":0,"kind":"step"}\n',
   );
+  await postAll("/v1/stream/EACH", [], "PUT");
+  await ask("/v1/stream/log", [], "PUT")(server, 0);
+  await postAll("/v1/stream/log", { text: "a" });
   await postAll("/v1/jobs/later", { value: "", delay: "1d" });
   await postAll("/v1/jobs/later/schedule?name=EACH", { value: "", every: "3650d" }, "PUT");
   await ask("/v1/series", { values: numbers.map((at) => ({ name: `s${at}`, value: 1 })) })(

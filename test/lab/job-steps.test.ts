@@ -175,7 +175,7 @@ const wrongUses: Record<string, [(job: ResumableJob) => unknown, RegExp, attempt
         await job.fail(error);
       }
     },
-    /the step has ended/,
+    /the transaction has ended/,
     1,
   ],
 };
@@ -195,7 +195,7 @@ story("a joined part commits with its step, unless it has `otherwise`", async (l
     await job.step("a", (txn) => txn.and(lab.kv.jobs("mail").adding("to Ada")));
     await job.step("b", (txn) => txn.and(lab.kv.txn().do(count("n")).otherwise(count("n"))));
   });
-  assert.match((await rejection(jobs.result("j"))).message, "is not possible in a step");
+  assert.match((await rejection(jobs.result("j"))).message, "has no `otherwise`");
   assert.equal([(await lab.kv.jobs("mail").count()).due, await textOf(lab, "n")], [1, undefined]);
   await worker.stop();
 });

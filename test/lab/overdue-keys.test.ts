@@ -4,7 +4,9 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Lab } from "../../lab/lab.ts";
 import type { StoryCluster } from "../../lab/story-cluster.ts";
+import { localOrigin } from "../../node/http/local-fetch.ts";
 import { must } from "../../server/base/assert.ts";
+import { streamOperation } from "../../server/state/commands/stream.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
 import { withCluster as withStory } from "./cold-disks.ts";
 
@@ -92,6 +94,39 @@ for (const role of ["leader", "follower"]) {
       assert.is((await kv.get("put"))?.createRevision, put.revision);
     }));
 }
+
+test("reads and appends at a follower find an overdue stream missing", () => {
+  const ask = async (cluster: StoryCluster, id: number, request: string, headers = {}) => {
+    const [method = "", name] = request.split(" ");
+    const server = must(cluster.serverOf(id), "the node runs");
+    return (await server.fetch(`${localOrigin}/v1/stream/${name}`, { method, headers })).status;
+  };
+  return behindBacklog(
+    async (lab, ttlMs, cluster) => {
+      // A stream lives a tenth longer than its time to live.
+      const then = ["get", "head", "post", "put"].map((name) => ({
+        ...streamOperation(name, "create"),
+        idleMs: Math.round(ttlMs() / 1.1),
+      }));
+      await storeOf(cluster, lab.leader.id).transact({
+        op: "transaction",
+        conditions: [],
+        then,
+        otherwise: [],
+      });
+    },
+    async (lab, cluster) => {
+      const { id } = followerOf(lab);
+      const statuses = await Promise.all([
+        ask(cluster, id, "GET get"),
+        ask(cluster, id, "HEAD head"),
+        ask(cluster, id, "POST post", { "stream-closed": "true" }),
+        ask(cluster, id, "PUT put"),
+      ]);
+      assert.equal(statuses, [404, 404, 404, 201]);
+    },
+  );
+});
 
 test("an update and a get of a dot key, which read a range of one key, find it missing", () =>
   behindBacklog(putEach("code ."), async (lab) => {

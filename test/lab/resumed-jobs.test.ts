@@ -1,4 +1,4 @@
-/** What a suspension means for a group, for a successor, and for a later job of the same id. */
+/** Tests how a suspended job affects the other jobs of its group, its successor, and a later job with the same id. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";

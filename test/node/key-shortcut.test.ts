@@ -187,4 +187,27 @@ scenario(
   },
 );
 
+scenario("a duplicate names its holder only to a token that may read it", async (scope) => {
+  const [shortcut, scene] = [watchShortcut(scope), await startScene(scope)];
+  const { store } = scene.server;
+  const byEmail = { prefix: "user/", fields: ["email"], flat: false, unique: true };
+  await store.put("user/secret", Buffer.from('{"email":1}'));
+  await store.indexes.create(byEmail);
+  await until(
+    "the index is ready",
+    settleMs,
+    async () => (await store.indexes.count({ ...byEmail, equals: [] }, {})).ok,
+  );
+  await scene.token("admin", { admin: true });
+  for (const prefix of ["user/", "user/7"]) {
+    const { field } = await scene.token("app", { write: [prefix] });
+    const text = await until("the put takes the shortcut", settleMs, async () => {
+      shortcut.taken = 0;
+      const response = await scene.ask(requestOf("PUT /v1/kv/user/7", [field], '{"email":1}'));
+      return shortcut.taken === 1 && response;
+    });
+    assert.equal([statusOfText(text), text.includes("user/secret")], [409, prefix === "user/"]);
+  }
+});
+
 test.run();

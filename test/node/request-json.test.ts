@@ -42,7 +42,7 @@ scenario("each route with JSON rejects too many levels and too many values", asy
       if (!expected.test(answer)) wrong.push(`${operationId}: ${answer}`);
     };
     await check(nested(jsonDepthMax + 1), /^400 .*(too deeply|supportedVersions)/);
-    if (operationId === "callObject") continue;
+    if (["callObject", "createStream", "appendStream"].includes(operationId)) continue;
     // The routes for members and leaders have a lower limit for their bytes.
     const tooMany = /^413 .*too many JSON values|^400 .*(than 4096 bytes|supportedVersions)/;
     await check(zeros(operationId === "signalJob" ? stepValueBytesMax : jsonValuesMax), tooMany);
@@ -81,7 +81,7 @@ scenario("brackets and commas in a string do not count", async () => {
   assert.match(await send("/v1/txn", body), /^200 /);
 });
 
-scenario("only its size limits the number of values in a signal or a call", async () => {
+scenario("only its size limits the number of values in a signal, a call or an append", async () => {
   assert.match(await send("/v1/jobs/q/add", '{"jobs":[{"id":"a","value":"v"}]}'), /^201 /);
   const signal = (name: string, json: string) =>
     send("/v1/jobs/q/signal", `{"id":"a","name":"${name}","value":${json}}`);
@@ -91,6 +91,9 @@ scenario("only its size limits the number of values in a signal or a call", asyn
   // A node without methods says so after it has read the arguments.
   const args = zeros(defaultLimits.valueBytesMax / 2 - 1);
   assert.match(await send("/v1/objects/kind/a/method", args), /^404 /);
+  assert.match(await send("/v1/stream/long", args, "PUT"), /^201 /);
+  assert.match(await send("/v1/stream/long", args), /^204 /);
+  assert.match(await send("/v1/stream/long", zeros(defaultLimits.valueBytesMax / 2)), /^413 /);
 });
 
 scenario("the node does other work between large bodies that arrive together", async () => {

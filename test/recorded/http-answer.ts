@@ -26,7 +26,7 @@ const shortHeaders: Readonly<Record<string, string>> = {
   "cross-origin-resource-policy: same-origin": "same-origin",
   "content-security-policy: default-src 'none'; sandbox": "sandbox",
   "x-kv-level: linearizable": "linearizable",
-  "access-control-expose-headers: ETag, X-KV-Revision, X-KV-Revisions, X-KV-Create-Revision, X-KV-Level, X-KV-Age, X-KV-Min-Revision, X-KV-Cluster, X-KV-Keyspace, X-KV-Shard, X-KV-Shards, X-KV-Outcome, X-KV-Timed-Keys, X-KV-Jobs-Max, X-TTL, X-Expires-At, X-Lease, Retry-After":
+  "access-control-expose-headers: ETag, X-KV-Revision, X-KV-Revisions, X-KV-Create-Revision, X-KV-Level, X-KV-Age, X-KV-Min-Revision, X-KV-Cluster, X-KV-Keyspace, X-KV-Shard, X-KV-Shards, X-KV-Outcome, X-KV-Timed-Keys, X-KV-Jobs-Max, X-TTL, X-Expires-At, X-Lease, Location, Retry-After, KV-Keep, Producer-Epoch, Producer-Seq, Stream-Closed, Stream-Expires-At, Stream-TTL, Producer-Expected-Seq, Producer-Received-Seq, Stream-Cursor, Stream-Next-Offset, Stream-SSE-Data-Encoding, Stream-Up-To-Date":
     "exposed",
 };
 /** Nearly every error has these headers. The short form of an error implies them. */

@@ -6,10 +6,13 @@ import { connect } from "../../client/client.ts";
 import { Cluster } from "../e2e/cluster.ts";
 import { commandLineOf, lastRelease } from "../e2e/executable.ts";
 import { createKeyspaceAt } from "../e2e/keyspaces.ts";
+import { findProxy, startProxy } from "../e2e/http-proxies.ts";
 import { scenario } from "../e2e/scope.ts";
+import { storeCertificate } from "../e2e/secure-cluster.ts";
 import { scripts } from "../e2e/shell-scripts.ts";
-import { skipped } from "../harness/skipped.ts";
+import { lacksProgram, skipped } from "../harness/skipped.ts";
 import { fillSampleQueue } from "../node/shards/sample-queue.ts";
+import { onStream } from "../node/shards/sample-streams.ts";
 import { buildReleased, whyNoHistory } from "./history.ts";
 
 scenario("the export and the import of 1.4.0 carry the jobs, or fail", async (scope) => {
@@ -31,6 +34,8 @@ scenario("the export and the import of 1.4.0 carry the jobs, or fail", async (sc
   for (let at = 0; at < 20; at++) await kv.keyspace("shop").jobs(`q/${at}`).add("a");
   assert.match((await run(`${old} export q/ --keyspace shop`)).err, "(40 keys)");
   assert.equal(await Array.fromAsync(kv.keyspace("shop").list({ prefix: "q/" })), []);
+  const listed = await run(`curl -s "${endpoint}/keyspaces/shop/v1/kv?prefix=q/&limit=1000"`);
+  assert.equal(JSON.parse(listed.out).rows, []);
 
   await kv.jobs("busy").add("a");
   const { revision } = await kv.put("plain/a", "1");
@@ -39,7 +44,28 @@ scenario("the export and the import of 1.4.0 carry the jobs, or fail", async (sc
   assert.is.not(failed.code, 0);
   assert.match(failed.err, /"busy" have changed .* version 2.0/);
   assert.match((await run(`${old} export plain/ --revision ${revision}`)).err, "(1 key)");
+
+  await onStream(kv, "streams/empty", { op: "createStream" });
+  const streams = await run(`$kv export streams/ > file && ${old} import file --prefix copy/`);
+  assert.match(streams.err, /line 1 has no field "key"/);
+  assert.equal(await Array.fromAsync(kv.list({ prefix: "copy/" })), []);
 });
+
+for (const name of ["haproxy", "nginx"] as const)
+  scenario(`the export of 1.4.0 carries the jobs through ${name}`, async (scope) => {
+    const obstacle = whyNoHistory(lastRelease);
+    if (obstacle !== null) return skipped(obstacle);
+    const program = findProxy(name);
+    if (program === null) return lacksProgram(name);
+    buildReleased(scope, lastRelease);
+    const cluster = await Cluster.start(scope, { size: 3 });
+    const [tls, upstream] = [storeCertificate(scope), cluster.nodes.map((node) => node.httpPort)];
+    const port = await startProxy(scope, { name, program, tls, upstream });
+    const run = scripts(scope, `127.0.0.1:${upstream[0]}`);
+    const old = commandLineOf(lastRelease).join(" ");
+    const proxy = `--endpoints https://127.0.0.1:${port} --ca-file ${tls}/ca.pem`;
+    assert.match((await run(`$kv job add q a; ${old} export q/ ${proxy}`)).err, "(2 keys)");
+  });
 
 scenario("this version exports the jobs of nodes of 1.4.0", async (scope) => {
   const obstacle = whyNoHistory(lastRelease);

@@ -13,6 +13,11 @@ import {
   leasedKeysMax,
   leaseKeysMax,
 } from "../../server/state/commands/transaction.ts";
+import { streamOperation, type StreamOperation } from "../../server/state/commands/stream.ts";
+import { indexListIn } from "../../server/state/indexes/index-list.ts";
+import { indexListKey } from "../../server/state/indexes/index-rows.ts";
+import { checksOf } from "../../server/state/indexes/strict-indexes.ts";
+import { newestRules } from "../../server/state/keys/newest-rules.ts";
 import { index } from "../../server/raft/entry.ts";
 import { deadlinesMax } from "../../server/state/earlier/deadline-limit.ts";
 import { lineOf } from "../../server/state/jobs/step-pages.ts";
@@ -146,8 +151,54 @@ scenario(
   },
 );
 
+const putOf = (key: string, json: string): TransactionOperation => ({
+  ...{ op: "put", key, contentType: null },
+  value: utf8(json),
+});
+const tagsFrom = (first: number, length: number): string =>
+  JSON.stringify({ tags: Array.from({ length }, (_, at) => first + at) });
+const onStream = (more: Partial<StreamOperation> = {}): StreamOperation => ({
+  ...{ ...streamOperation("s", "write"), value: utf8("a") },
+  ...more,
+});
+const sent = (epoch: number, seq: number) => onStream({ producer: { id: "p", epoch, seq } });
+
+/** The transactions that strict indexes and streams reject. */
+const newestRejections: readonly (readonly TransactionOperation[])[] = [
+  [putOf("a", tagsFrom(1, 1)), putOf("b", tagsFrom(1, 1))],
+  [putOf("a", tagsFrom(0, 65))],
+  [putOf("a", `${'{"a":'.repeat(100)}1${"}".repeat(100)}`)],
+  Array.from({ length: 65 }, (_, at) => putOf(`k${at}`, tagsFrom(64 * at, 64))),
+  [putOf("q/job/1.result", tagsFrom(1, 1))],
+  [onStream({ action: "append" })],
+  [onStream(), onStream({ action: "create", keepMs: 1 })],
+  [onStream(), onStream({ contentType: "text/plain" })],
+  [onStream(), onStream({ action: "restart", owner: "o" })],
+  [onStream({ closes: true }), onStream()],
+  [onStream(), onStream({ after: { start: 1, at: 1 } })],
+  [onStream({ seq: "b" }), onStream({ seq: "a" })],
+  [sent(1, 0), sent(0, 1)],
+  [sent(0, 1)],
+  [sent(0, 0), sent(1, 1)],
+];
+
+function rememberedNow(then: readonly TransactionOperation[]): Uint8Array {
+  const [rows, requests] = [new MapRows(new Map()), new MapRequests()];
+  const definition = { prefix: "", fields: ["tags[]"], flat: false, isReady: true };
+  const indexes = [true, false].map((unique, id) => ({ ...definition, unique, id }));
+  const list = utf8(JSON.stringify({ lastId: 1, indexes, dropped: [] }));
+  rows.put({ key: indexListKey, value: list, contentType: null }, index(1));
+  Object.assign(rows, { checks: checksOf(rows, indexListIn(rows).indexes) });
+  const once = { op: "transaction", conditions: [], then, otherwise: [] } as const;
+  const fingerprint = new Uint8Array(fingerprintBytes);
+  const command: Command = { op: "once", requestKey: "r", fingerprint, command: once };
+  execute(rows, requests, { command, entry: { index: index(9), timeMs: 1 }, rules: newestRules });
+  return requests.find("r")?.answer ?? none;
+}
+
 test("every reason for a rejection is remembered by its code once the feature is in force", () => {
-  const reasons = remembered(present, true).map((answer) => {
+  const answers = [...remembered(present, true), ...newestRejections.map(rememberedNow)];
+  const reasons = answers.map((answer) => {
     const result = decodeResult(answer);
     return result?.op === "failed" && "reason" in result.why ? result.why.reason : result;
   });

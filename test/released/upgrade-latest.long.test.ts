@@ -7,6 +7,7 @@ import type { Cluster } from "../e2e/cluster.ts";
 import { lastRelease } from "../e2e/executable.ts";
 import { scopedTest } from "../e2e/scope.ts";
 import { assertShardsCaughtUp, urlOfNode } from "../e2e/standby-scene.ts";
+import { until } from "../e2e/wait.ts";
 import { loadTimeoutMs } from "../faults/form.ts";
 import { skipped } from "../harness/skipped.ts";
 import { whyNoHistory } from "./history.ts";
@@ -32,6 +33,45 @@ async function assertIndexFollows({ nodes }: Cluster, cycle: number): Promise<vo
   }
 }
 
+const byEmail = "/v1/indexes?prefix=member/&fields=email&unique=true";
+
+async function statusOf(
+  node: Cluster["nodes"][number],
+  path: string,
+  value?: object,
+): Promise<number> {
+  const response = await fetch(urlOfNode(node) + path, {
+    method: "PUT",
+    body: JSON.stringify(value),
+  });
+  await response.arrayBuffer();
+  return response.status;
+}
+
+/** A node of 1.4.0 does not know the parameter, and a new node waits for the feature. */
+async function assertNoUniqueIndex({ nodes }: Cluster): Promise<void> {
+  const statuses = await Promise.all(nodes.map((node) => statusOf(node, byEmail)));
+  assert.equal(
+    [...new Set(statuses)].sort((a, b) => a - b),
+    [400, 501],
+  );
+}
+
+async function assertUniqueIndexWorks(cluster: Cluster): Promise<void> {
+  const first = cluster.node(1);
+  assert.is(await statusOf(first, byEmail), 200);
+  const rows = byEmail.replace("?", "/rows?count&");
+  await until(
+    "the index is ready",
+    loadTimeoutMs,
+    async () => (await fetch(urlOfNode(first) + rows)).ok,
+  );
+  const statuses: number[] = [];
+  for (const node of cluster.nodes)
+    statuses.push(await statusOf(node, `/v1/kv/member/${node.id}`, { email: "a@x" }));
+  assert.equal(statuses, [201, 409, 409]);
+}
+
 scopedTest(
   "a service of 1.4.0 is upgraded under load, and a node can go back meanwhile",
   async (scope) => {
@@ -47,6 +87,7 @@ scopedTest(
       await assertDatesWork(scene);
       await assertIndexFollows(cluster, leader);
     }
+    await assertNoUniqueIndex(cluster);
     for (const each of [standby, oldStandby]) await assertShardsCaughtUp(each, cluster);
     await oldStandby.stop();
     await forceSnapshot(cluster, cluster.node(2), cluster.node(3));
@@ -54,6 +95,7 @@ scopedTest(
     await whileServing(scope, scene, 9, [() => upgradeLastNode(scope, scene, 2)]);
     await assertDatesWork(scene);
     await assertIndexFollows(cluster, 3);
+    await assertUniqueIndexWorks(cluster);
     await cluster.assertSameState();
     await assertShardsCaughtUp(standby, cluster);
   },

@@ -1,5 +1,6 @@
 /** Draws transactions of every kind of condition and operation, such that they hold and fail about as often. */
 
+import { compareKeys, type KeyRange } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type {
   TransactionCondition,
@@ -9,7 +10,7 @@ import type {
 import type { AtomicOperation } from "../../server/store/options.ts";
 import { caseKeys, caseQueue, numberKeys, plainKeys } from "./case-keys.ts";
 import type { CaseJudge } from "./case-judge.ts";
-import { frontOf } from "./case-oracle.ts";
+import { frontOf, takesRange } from "./case-oracle.ts";
 import type { SimWorld } from "./world.ts";
 
 const conditionsMax = 3;
@@ -68,6 +69,7 @@ export class CaseDraws {
     if (random.float() < 0.05) {
       return { kind: "holder", key: caseQueue, not, token: this.#front() };
     }
+    if (random.float() < 0.15) return this.#list(not);
     const key = random.pick(caseKeys);
     const kind = random.pick(["exists", "revision", "createRevision", "value"] as const);
     // Of the key itself, or of another one.
@@ -84,7 +86,27 @@ export class CaseDraws {
     }
   }
 
+  /** A list as it is now, or as it was a few entries ago. */
+  #list(not: boolean): TransactionCondition {
+    const { random, checks } = this.#world;
+    const [range, reverse] = [this.#range(), random.float() < 0.5];
+    const revision = checks.lastCommitted;
+    const keys = caseKeys.filter((key) => takesRange(range)(key) && this.now(key) !== null);
+    keys.sort((a, b) => (reverse ? compareKeys(b, a) : compareKeys(a, b)));
+    const limit = 1 + random.below(4);
+    const list = {
+      ...{ range, index: null, reverse, revision: Math.max(0, revision - random.pick([0, 0, 3])) },
+      ...{ count: Math.min(limit, keys.length), last: keys[limit - 1] ?? null },
+    };
+    return { kind: "unchanged", key: range.start, not, list };
+  }
+
   // ------------------------------------------------------------------ operations
+
+  #range(): KeyRange {
+    const { random } = this.#world;
+    return { start: random.pick(caseKeys), end: random.pick([...caseKeys, "case-b0", "case-~"]) };
+  }
 
   #operation(): TransactionOperation {
     const { random } = this.#world;
@@ -94,8 +116,7 @@ export class CaseDraws {
     if (chance < 0.7) return this.atomic();
     const key = random.pick(caseKeys);
     if (chance < 0.85) return { op: random.pick(["get", "revision", "delete"] as const), key };
-    const [start, end] = [random.pick(caseKeys), random.pick([...caseKeys, "case-b0", "case-~"])];
-    const range = { start, end };
+    const range = this.#range();
     const limit = random.pick(limits);
     if (random.float() < 0.5) return { op: "range", range, limit };
     return { op: "deleteRange", range, limit: random.float() < 0.3 ? null : limit };

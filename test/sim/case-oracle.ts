@@ -5,6 +5,7 @@
 
 import { must, unreachable } from "../../server/base/assert.ts";
 import type { Index } from "../../server/raft/entry.ts";
+import type { ListState } from "../../server/state/commands/list-state.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type {
   TransactionCondition,
@@ -78,11 +79,21 @@ function isMet(condition: TransactionCondition, before: Before): boolean {
         return row !== null && Buffer.compare(row.value, condition.value) === 0;
       case "holder":
         return (frontOf(before, condition.key)?.createRevision ?? 0) === condition.token;
+      case "unchanged":
+        return hasSameRows(condition.list, before);
       default:
         return unreachable(condition);
     }
   })();
   return condition.not ? !isSo : isSo;
+}
+
+function hasSameRows({ range, reverse, revision, count, last }: ListState, before: Before) {
+  const sorted = inOrder(before.rows(takesRange(range)));
+  const all = reverse ? sorted.toReversed() : sorted;
+  const listed = last === null ? all : all.slice(0, count);
+  const isOld = listed.every((row) => row.revision <= revision);
+  return isOld && listed.length === count && (last === null || listed.at(-1)?.key === last);
 }
 
 const leaseRow = (lease: number): string => `\0lease/${lease}`;
@@ -247,6 +258,7 @@ class Trial {
       case "cancelJob":
       case "putJob":
       case "finishJob":
+      case "stream":
       case "appendStep":
       case "migrateJobs":
       case "moveJob":
@@ -342,7 +354,7 @@ class Trial {
   }
 }
 
-const takesRange =
+export const takesRange =
   ({ start, end }: { readonly start: string; readonly end: string }) =>
   (key: string): boolean =>
     byBytes(key, start) >= 0 && byBytes(key, end) < 0;

@@ -88,48 +88,90 @@ export function checkIndexes(rows: Iterable<Row>): IndexBacklog {
     checkBackRows(state, fieldIndex, new Set(removed));
     checkEntries(fieldIndex.id, state.rowsOf(fieldIndex.id));
   }
-  const builds = indexes.filter(({ isReady }) => !isReady).length;
+  const [collision] = collisionsOf(state);
+  claim(collision === undefined, () => `a unique index has one value for ${collision?.join()}`);
+  const builds = indexes.filter(({ isReady, blocked }) => !isReady && !blocked).length;
   return { builds, clears: dropped.length, removedKeys: removed.length };
 }
 
+/** Each group of keys that have one value in a unique index. A build counts only the keys that it has passed. */
+export function collisionsIn(rows: Iterable<Row>): string[][] {
+  const state = new SortedState();
+  for (const row of rows) if (!row.key.startsWith("\0index/")) state.add(row);
+  return collisionsOf(state);
+}
+
+function collisionsOf(state: SortedState): string[][] {
+  const holders = new Map<string, string[]>();
+  for (const fieldIndex of state.list.indexes.filter(({ unique }) => unique)) {
+    for (const [key, value] of state.values) {
+      if (!isDue(state, fieldIndex, key)) continue;
+      for (const tuple of tuplesIn(value, fieldIndex.fields) ?? []) {
+        const name = JSON.stringify([fieldIndex.id, tuple]);
+        if (!tuple.includes(null)) holders.set(name, [...(holders.get(name) ?? []), key]);
+      }
+    }
+  }
+  return [...holders.values()].filter((keys) => keys.length > 1);
+}
+
+const belongs = ({ prefix, flat }: StoredIndex, key: string): boolean =>
+  key.startsWith(prefix) && !(flat && key.slice(prefix.length).includes("/"));
+
+const isDue = (state: SortedState, fieldIndex: StoredIndex, key: string): boolean =>
+  belongs(fieldIndex, key) &&
+  (fieldIndex.isReady || key <= (state.rowsOf(fieldIndex.id).progress.after ?? ""));
+
 function checkBackRows(
   state: SortedState,
-  { id, prefix, fields, flat, isReady }: StoredIndex,
+  fieldIndex: StoredIndex,
   removed: ReadonlySet<string>,
 ): void {
-  const { backRows, progress } = state.rowsOf(id);
-  const belongs = (key: string): boolean =>
-    key.startsWith(prefix) && !(flat && key.slice(prefix.length).includes("/"));
+  const { id } = fieldIndex;
+  const { backRows } = state.rowsOf(id);
   for (const key of state.values.keys()) {
-    const isDue = belongs(key) && (isReady || key <= (progress.after ?? ""));
-    claim(!isDue || backRows.has(key), () => `index ${id} lacks ${key}`);
+    claim(!isDue(state, fieldIndex, key) || backRows.has(key), () => `index ${id} lacks ${key}`);
   }
   for (const [key, stored] of backRows) {
-    claim(belongs(key), () => `index ${id} has ${key}, which it does not cover`);
+    claim(belongs(fieldIndex, key), () => `index ${id} has ${key}, which it does not cover`);
     const value = state.values.get(key);
     if (value === undefined)
       claim(removed.has(key), () => `index ${id} has the removed key ${key}, which is not queued`);
-    else claim(stored === fieldsIn(value, fields), () => `index ${id} has old fields of ${key}`);
+    else
+      claim(stored === fieldsIn(value, fieldIndex), () => `index ${id} has old fields of ${key}`);
   }
 }
 
-/** Empty if the value is no JSON object. */
-function fieldsIn(value: string, fields: readonly string[]): string {
-  if (!value.startsWith("{") || !value.endsWith("}")) return "";
+/** The fields of each entry. Null if the value is no JSON object. Only the first field may be an array. */
+function tuplesIn(
+  value: string,
+  [first = "", ...others]: readonly string[],
+): FieldValue[][] | null {
+  if (!value.startsWith("{") || !value.endsWith("}")) return null;
   const object = JSON.parse(value) as Record<string, FieldValue>;
-  return fields.map((name) => encodeField(object[name] ?? null)).join("");
+  const rest = others.map((name) => object[name] ?? null);
+  if (!first.endsWith("[]")) return [[object[first] ?? null, ...rest]];
+  const elements = new Set([object[first.slice(0, -2)] ?? []].flat());
+  return Array.from(elements, (element) => [element, ...rest]);
+}
+
+/** The text of a back row. */
+function fieldsIn(value: string, { fields, unique }: StoredIndex): string {
+  const entries = tuplesIn(value, fields)?.map((tuple) => tuple.map(encodeField).join(""));
+  const isStrict = unique === true || fields.join().includes("[]");
+  return entries === undefined ? "" : entries.join("\0") + (isStrict ? "\0" : "");
 }
 
 function checkEntries(id: number, { entries, backRows, progress }: StoredRows): void {
-  let skipped = 0;
-  for (const [key, fields] of backRows) {
-    if (fields === "") skipped++;
-    else claim(entries.has(`${fields}\0${key}`), () => `index ${id} lacks the entry of ${key}`);
+  let [skipped, named] = [0, 0];
+  for (const [key, text] of backRows) {
+    if (text === "") skipped++;
+    for (const fields of text.split("\0").filter((each) => each !== "")) {
+      claim(entries.has(`${fields}\0${key}`), () => `index ${id} lacks an entry of ${key}`);
+      named++;
+    }
   }
-  claim(
-    entries.size + skipped === backRows.size,
-    () => `index ${id} has an entry without a back row`,
-  );
+  claim(entries.size === named, () => `index ${id} has an entry without a back row`);
   claim(
     progress.entries === entries.size && progress.skipped === skipped,
     () =>

@@ -2,6 +2,8 @@
  * Creates and drops indexes of values, while their keys are written and removed in every way. Whenever the cluster has applied
  * new entries, all indexes are recomputed. One node is enough for that, because the hashes of all nodes are compared.
  *
+ * Some indexes are strict. Each write is also compared with `index-oracle.ts`, which knows when it must be a duplicate.
+ *
  * A build takes only a few ticks, so few drawn faults would hit one. Therefore this load also ends nodes during builds.
  */
 
@@ -12,7 +14,9 @@ import type { WriteAnswer } from "../../server/replica/loop/pending-writes.ts";
 import { encodeCommand } from "../../server/state/commands/command-codec.ts";
 import { machineNumbers, type MachineNumber } from "../../server/state/commands/command-header.ts";
 import {
+  definitionOf,
   encodeIndexCommand,
+  isStrict,
   type FieldIndexDefinition,
 } from "../../server/state/commands/field-index.ts";
 import {
@@ -25,12 +29,15 @@ import { progressIn } from "../../server/state/indexes/index-rows.ts";
 import { sliceKeys } from "../../server/state/indexes/slices.ts";
 import { isActive } from "../../server/state/features/known-features.ts";
 import { checkIndexes, type IndexBacklog } from "./index-checks.ts";
+import { judgedApply } from "./index-oracle.ts";
 import type { SimWorld } from "./world.ts";
 
 const definitions: readonly FieldIndexDefinition[] = [
   { prefix: "doc/", fields: ["team", "score"], flat: false },
   { prefix: "doc/", fields: ["score"], flat: true },
   { prefix: "", fields: ["team"], flat: false },
+  { prefix: "doc/", fields: ["mail"], flat: false, unique: true },
+  { prefix: "doc/", fields: ["tags[]", "team"], flat: true, unique: true },
 ];
 
 /** A build takes three steps. */
@@ -41,7 +48,9 @@ const utf8 = new TextEncoder();
 /** Whether the node has applied the first step of a build, but not the last step. */
 const isInBuild = ({ replica }: Life): boolean =>
   replica.machine.readRows((rows) =>
-    indexListIn(rows).indexes.some(({ id }) => progressIn(rows, id).after !== null),
+    indexListIn(rows).indexes.some(
+      ({ id, blocked }) => !blocked && progressIn(rows, id).after !== null,
+    ),
   );
 
 export class IndexLoad {
@@ -56,6 +65,9 @@ export class IndexLoad {
   /** The applied index of each node, and the number of installed snapshots, after the last event. */
   readonly #applied = new WeakMap<Life, number>();
   #snapshots = 0;
+  readonly #judged = new WeakSet<SimMachine>();
+  /** The newest entry that the oracle has seen. */
+  #judgedIndex = 0;
 
   constructor(world: SimWorld) {
     this.#world = world;
@@ -65,6 +77,7 @@ export class IndexLoad {
     const { electionTimeoutMs } = this.#world.options.limits;
     this.#repeat(electionTimeoutMs / 3, (process) => this.#changeKeys(process));
     this.#repeat(electionTimeoutMs, (process, life) => this.#changeIndex(process, life));
+    this.#repeat(electionTimeoutMs / 2, (process, life) => this.#unblock(process, life));
   }
 
   stop(): void {
@@ -84,6 +97,7 @@ export class IndexLoad {
     const snapshots = coverage.counts.get("a snapshot was installed") ?? 0;
     for (const process of processes) {
       const { life } = process;
+      if (life) this.#judge(life.replica.machine as SimMachine);
       if (!life || this.#applied.get(life) === life.replica.appliedIndex) continue;
       this.#applied.set(life, life.replica.appliedIndex);
       if (snapshots > this.#snapshots && isInBuild(life))
@@ -93,6 +107,17 @@ export class IndexLoad {
       if (!this.#isOver && isInBuild(life)) this.#interrupt();
     }
     this.#snapshots = snapshots;
+  }
+
+  #judge(machine: SimMachine): void {
+    if (this.#judged.has(machine)) return;
+    this.#judged.add(machine);
+    const apply = machine.apply.bind(machine);
+    machine.apply = (entry) => {
+      if (entry.index <= this.#judgedIndex) return apply(entry);
+      this.#judgedIndex = entry.index;
+      return judgedApply(entry, { rows: () => machine.rows, apply });
+    };
   }
 
   #check({ replica }: Life): void {
@@ -123,6 +148,8 @@ export class IndexLoad {
     if (!isActive(replica.configurations.committed, "indexes")) return;
     const { random } = this.#world;
     const definition = random.pick(definitions);
+    if (isStrict(definition) && !isActive(replica.configurations.committed, "strict-indexes"))
+      return;
     const send = (op: "create" | "drop"): void =>
       this.#write(process, encodeIndexCommand({ op, ...definition }), machineNumbers.indexes);
     const exists = replica.machine
@@ -130,6 +157,22 @@ export class IndexLoad {
       .indexes.some((each) => isSameIndex(each, definition));
     if (exists) send("drop");
     if (!exists || random.below(2) === 0) send("create");
+  }
+
+  /** Corrects one of the two keys, as an admin would. */
+  #unblock(process: SimProcess, { replica }: Life): void {
+    const { coverage, random } = this.#world;
+    for (const each of replica.machine.readRows(indexListIn).indexes) {
+      if (each.blocked === undefined) continue;
+      coverage.add("indexes: a build was blocked");
+      const key = random.pick([each.blocked.key, each.blocked.holder ?? each.blocked.key]);
+      this.#write(process, encodeCommand({ op: "delete", key }));
+      this.#write(
+        process,
+        encodeIndexCommand({ op: "create", ...definitionOf(each) }),
+        machineNumbers.indexes,
+      );
+    }
   }
 
   #changeKeys(process: SimProcess): void {
@@ -146,7 +189,7 @@ export class IndexLoad {
     const near = (): number => first + random.below(3);
     for (let left = 1 + random.below(3); left > 0; left--) {
       const kind = random.below(5);
-      if (kind === 0) this.#write(process, encodeCommand(this.#put(near())));
+      if (kind === 0) this.#write(process, encodeCommand(this.#put(near(), near())));
       else if (kind === 1)
         this.#write(process, encodeCommand({ op: "delete", key: keyOf(near()) }));
       else transact(Array.from({ length: kind }, () => this.#operations(near())).flat());
@@ -156,7 +199,7 @@ export class IndexLoad {
   #operations(number: number): TransactionOperation[] {
     const { options, random } = this.#world;
     const key = keyOf(number);
-    const put = this.#put(number);
+    const put = this.#put(number, number + random.below(2));
     const ttlMs = options.limits.electionTimeoutMs * random.pick([1, 4]);
     const length = random.pick([2, 2, 10, 80]);
     const grant = { op: "leaseGrant", ttlMs } as const;
@@ -164,6 +207,7 @@ export class IndexLoad {
     return random.pick<TransactionOperation[]>([
       Array.from({ length: 24 }, (_, at) => this.#put(number + at)),
       [put],
+      [this.#put(number, number + 1), this.#put(number + 1, number)],
       [{ ...put, ttlMs }],
       [{ op: "touch", key, ttlMs }],
       [{ op: "getdel", key }],
@@ -176,9 +220,15 @@ export class IndexLoad {
     ]);
   }
 
-  #put(number: number): PutOperation {
+  /** The unique fields follow from `claimed`, so they collide only if it is not the number of the key. */
+  #put(number: number, claimed = number): PutOperation {
     const { random } = this.#world;
-    const object = { team: random.pick(["red", "blue", true, 0.5]), score: random.below(4) };
+    const object = {
+      team: random.pick(["red", "blue", true, 0.5]),
+      score: random.below(4),
+      mail: random.below(8) === 0 ? null : claimed,
+      tags: random.pick([[], [claimed], [claimed, `${number}`, claimed]]),
+    };
     const value = utf8.encode(random.below(10) === 0 ? "7" : JSON.stringify(object));
     return { op: "put", key: keyOf(number), value, contentType: null };
   }
@@ -197,6 +247,8 @@ export class IndexLoad {
     const { result } = answer;
     claim(result.op !== "refused", () => "a command of the load for indexes is invalid");
     if (result.op === "failed") coverage.add("indexes: a transaction failed");
+    if (result.op === "failed" && "reason" in result.why && result.why.reason === "duplicate")
+      coverage.add("indexes: a duplicate was rejected");
     for (const each of result.op === "transaction" ? result.results : []) {
       if (each.op === "leaseGrant") this.#lease = each.lease;
       if (each.op === "leaseRevoke") this.#lease = null;

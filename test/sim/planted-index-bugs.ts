@@ -20,14 +20,14 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "indexes: a build skips the last key of a slice",
     file: slices,
-    find: "{ key, value } of found)",
-    replace: "{ key, value } of found.slice(0, sliceKeys - 1))",
+    find: "if (covers(built, key)) {",
+    replace: "if (covers(built, key) && passed !== sliceKeys - 1) {",
   },
   {
     name: "indexes: the entry of the old value stays",
     file: "server/state/indexes/index-entries.ts",
-    find: "if (before !== null) this.#remove(key, before);",
-    replace: "if (before !== null && fields === null) this.#remove(key, before);",
+    find: "for (const each of removed) rows.remove(",
+    replace: "for (const each of fields === null ? removed : []) rows.remove(",
   },
   {
     name: "indexes: only one slice clears a dropped index",
@@ -40,6 +40,24 @@ const bugs: readonly PlantedBug[] = [
     file: slices,
     find: 'due.push("sweep");',
     replace: "due.push();",
+  },
+  {
+    name: "indexes: a lone put is not checked",
+    file: "server/state/keys/execute.ts",
+    find: " || rows.checks?.covers(command.key) === true",
+    replace: "",
+  },
+  {
+    name: "indexes: a key holds the value that its transaction replaces",
+    file: "server/state/indexes/strict-indexes.ts",
+    find: "!this.#changes.has(key) && ",
+    replace: "",
+  },
+  {
+    name: "indexes: a blocked build passes its duplicate",
+    file: slices,
+    find: "blocked = { key, holder: violation.holder ?? undefined };",
+    replace: "blocked = { key: found[passed++]?.key ?? key };",
   },
 ];
 

@@ -149,6 +149,8 @@ export const aimedStates: Readonly<Partial<Record<Aim, readonly string[]>>> = {
     "a leader crashed during a build",
     "a follower crashed during a build",
     "a snapshot has half of a build",
+    "a build was blocked",
+    "a duplicate was rejected",
     "a transaction failed",
     "deleteRange removed keys",
     "leaseRevoke removed keys",

@@ -1,6 +1,6 @@
 /**
- * Pictures of every view of the console, in light, in dark and on a phone, for people to look at. `console.png` is the picture of the
- * manual, before `pngquant --quality 80-95` makes it smaller.
+ * Pictures of every view of the console, in light, in dark and on a phone, for people to look at. `console.png` and `light-job.png` are the
+ * pictures of the manual, before `pngquant --quality 80-95` makes them smaller.
  */
 
 import { mkdtempSync } from "node:fs";
@@ -12,7 +12,7 @@ import { Cluster, type ClusterNode } from "../e2e/cluster.ts";
 import { createKeyspaceAt, outcomeAt } from "../e2e/keyspaces.ts";
 import type { Scope } from "../e2e/scope.ts";
 import { pauseFor } from "../e2e/wait.ts";
-import { addJobsAndObjects } from "../e2e/web-data.ts";
+import { addHeldUpGroup, addJobsAndObjects, addStuckOrder } from "../e2e/web-data.ts";
 import { browserPath, openConsole, Pages, showLayout, startBrowser } from "../e2e/web-page.ts";
 import { run } from "./run.ts";
 
@@ -85,7 +85,24 @@ const pictures: readonly (readonly [
   ["due-jobs", "#queues?name=mail/eu"],
   ["taken-jobs", "#queues?name=mail/eu&show=taken"],
   ["failed-jobs", "#queues?name=mail/eu&show=failed"],
-  ["steps", "#queues?name=mail/eu&job=none"],
+  ["missing-job", "#queues?name=mail/eu&job=none"],
+  ["job", "#queues?name={shop}/orders&job=order:41"],
+  [
+    "job-steps",
+    "#queues?name={shop}/orders&job=order:41&",
+    async (page) => {
+      await page.getByText("box of tea").waitFor();
+      for (const summary of await page.locator("summary").all()) await summary.click();
+    },
+  ],
+  ["waiting-jobs", "#queues?name=hooks"],
+  ["held-up-groups", "#queues?name=hooks&show=groups"],
+  [
+    "waiting-job",
+    "#queues?name=hooks&job=hook:7 second",
+    (page) => page.getByText("503").waitFor(),
+  ],
+  ["holding-job", "#queues?name=hooks&job=hook:7"],
   ["series", "#series?from=-1d"],
   ["locks", "#locks"],
   ["revoke-lease", "#locks", ask("Revoke…")],
@@ -200,7 +217,10 @@ await run(async (scope) => {
   const directory = mkdtempSync(join(tmpdir(), "kv-console-"));
   const [cluster, browser] = await Promise.all([Cluster.start(scope), startBrowser(scope, path)]);
   const node = cluster.node(1);
-  await addJobsAndObjects(scope, node);
+  const kv = await addJobsAndObjects(scope, node);
+  await addStuckOrder(kv, "order:41");
+  await kv.put("{shop}/orders/progress/order:41", '{"done":2,"of":3}', { ttl: "1h" });
+  await addHeldUpGroup(kv, "hooks", { group: "customer/7", holder: "hook:7" });
   const token = await firstToken(cluster);
   await fill(node);
 

@@ -7,6 +7,7 @@ import type { Buffer } from "node:buffer";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { must } from "../../server/base/assert.ts";
 import { nodeId, type LogEntry } from "../../server/raft/entry.ts";
 import { needsOf } from "../../server/replica/requests/read-slice.ts";
 import { encodeCommand } from "../../server/state/commands/command-codec.ts";
@@ -20,8 +21,10 @@ import {
   transactionOf,
   type TransactionOperation,
 } from "../../server/state/commands/transaction.ts";
+import { objectIn } from "../../server/state/indexes/field-encoding.ts";
 import { indexListIn } from "../../server/state/indexes/index-list.ts";
 import { entryRange } from "../../server/state/indexes/index-view.ts";
+import { claimPrefixesOf } from "../../server/state/indexes/strict-indexes.ts";
 import { stagesOf } from "../../server/state/keys/fetch-stages.ts";
 import type { Need } from "../../server/state/port/prefetch.ts";
 import { machines } from "../../server/state/machines.ts";
@@ -45,40 +48,78 @@ function indexEntry(scene: Scene, command: FieldIndexCommand): LogEntry {
   );
 }
 
+const strict = { prefix: "s/", fields: ["codes[]"], flat: false, unique: true };
+const withCodes = (nth: number, ...owners: number[]) => {
+  const codes = owners.flatMap((owner) =>
+    [1, 2, 3].map((at) => `${(owner * 611 * at) % 997} ${owner} ${at}`.padEnd(200, "x")),
+  );
+  return { ...put(nth, JSON.stringify({ codes })), key: `s/${scatteredKey(nth)}` };
+};
+
+interface StoredState {
+  file: Buffer;
+  state: WalkedState;
+}
+
+/** The state of the running test. */
 let file: Buffer;
 let state: WalkedState;
 
-// The first index is ready, the second one is dropped, and the third one is partly built. Some removed keys are not swept.
-test.before(() =>
-  withScene((scene) => {
-    const run = (command: FieldIndexCommand) => scene.store.apply(indexEntry(scene, command));
-    scene.bringIntoForce(["indexes"]);
-    for (const field of ["score", "old"]) {
-      run({ op: "create", ...definition(field) });
-      run({ op: "build" });
-    }
-    scene.do(put(count, '{"score":'));
-    for (let step = 0; step < count; step++) {
-      scene.do(put((step * 7_919) % count, valueOf((step * 611) % count)));
-      // A flush sorts its rows.
-      if (step % 20 === 0) scene.store.flush();
-    }
-    run({ op: "drop", ...definition("old") });
-    run({ op: "create", ...definition("rank") });
-    for (let step = 0; step < 5; step++) run({ op: "build" });
-    for (let nth = 0; nth < count; nth += 50) scene.delete(scatteredKey(nth));
-    scene.store.flush();
-    for (let nth = 0; nth < 40; nth++) scene.do(put(2 * count + nth, valueOf(-1, 50_000)));
-    scene.store.sync();
-    scene.store.close();
-    file = readFileSync(scene.path);
-    state = walkedState(scene.path);
-    scene.store = openedStore(scene.path);
-  }),
-);
+/** Fills a store when the first test needs it. */
+function storedBy(
+  fill: (scene: Scene, run: (command: FieldIndexCommand) => void) => void,
+): () => StoredState {
+  let stored: StoredState | undefined;
+  return () => {
+    if (stored === undefined)
+      withScene((scene) => {
+        scene.bringIntoForce(["indexes"]);
+        fill(scene, (command) => scene.store.apply(indexEntry(scene, command)));
+        scene.store.sync();
+        scene.store.close();
+        stored = { file: readFileSync(scene.path), state: walkedState(scene.path) };
+        scene.store = openedStore(scene.path);
+      });
+    return must(stored, "the store is filled");
+  };
+}
 
-function testStored(name: string, run: (scene: Scene) => void): void {
-  test(name, () =>
+// The first index is ready, the second one is dropped, and the third one is partly built. Some removed keys are not swept.
+const plainState = storedBy((scene, run) => {
+  for (const field of ["score", "old"]) {
+    run({ op: "create", ...definition(field) });
+    run({ op: "build" });
+  }
+  scene.do(put(count, '{"score":'));
+  for (let step = 0; step < count; step++) {
+    scene.do(put((step * 7_919) % count, valueOf((step * 611) % count)));
+    // A flush sorts its rows.
+    if (step % 20 === 0) scene.store.flush();
+  }
+  run({ op: "drop", ...definition("old") });
+  run({ op: "create", ...definition("rank") });
+  for (let step = 0; step < 5; step++) run({ op: "build" });
+  for (let nth = 0; nth < count; nth += 50) scene.delete(scatteredKey(nth));
+  scene.store.flush();
+  for (let nth = 0; nth < 40; nth++) scene.do(put(2 * count + nth, valueOf(-1, 50_000)));
+});
+
+// A unique index of an array has passed most keys. Key 100 is deleted and not swept, and key 200 has a deadline.
+const strictState = storedBy((scene, run) => {
+  for (let step = 0; step < 600; step++) {
+    const nth = (step * 7_919) % 600;
+    scene.do(nth === 200 ? { ...withCodes(nth, nth), ttlMs: 5 } : withCodes(nth, nth));
+    if (step % 20 === 0) scene.store.flush();
+  }
+  run({ op: "create", ...strict });
+  for (let step = 0; step < 4; step++) run({ op: "build" });
+  scene.store.flush();
+  scene.delete(withCodes(100).key);
+});
+
+function testStored(name: string, run: (scene: Scene) => void, stored = plainState): void {
+  test(name, () => {
+    ({ file, state } = stored());
     withScene((scene) => {
       scene.store.close();
       writeFileSync(scene.path, file);
@@ -88,8 +129,8 @@ function testStored(name: string, run: (scene: Scene) => void): void {
       scene.put("z", "");
       scene.store.flush();
       run(scene);
-    }),
-  );
+    });
+  });
 }
 
 type Limits = readonly [stagesMax: number, pagesMax: number];
@@ -161,10 +202,49 @@ testStored("the trial of a write reads only fetched pages", (scene) => {
   const command = encodeCommand(
     allOf([put(777, valueOf(1)), put(count + 1, valueOf(1)), deleteRange]),
   );
-  // The second stage looks for queues in the deleted range.
-  fetchOnly(scene, needsOfWrite({ command, machineNumber }, 0, indexesOf(scene)), [2, 300]);
+  fetchOnly(scene, needsOfWrite({ command, machineNumber }, 0, indexesOf(scene)), [1, 300]);
   machines[machineNumber].effectOf(scene.store, [command]);
 });
+
+function claimsOf(scene: Scene, nth: number): string[] {
+  const { value } = withCodes(nth, nth);
+  return indexesOf(scene).flatMap((each) => claimPrefixesOf(each, objectIn(value)));
+}
+
+const strictEntries: readonly [string, (scene: Scene) => LogEntry, op: string][] = [
+  ["a put of new claims", (scene) => scene.commandEntry(withCodes(50, 700)), "put"],
+  ["a duplicate", (scene) => scene.commandEntry(withCodes(50, 300)), "failed"],
+  ["a put that removes dead entries", (scene) => scene.commandEntry(withCodes(50, 100)), "put"],
+  [
+    "an `expire` of claims",
+    (scene) => ({ ...scene.commandEntry({ op: "expire", keys: claimsOf(scene, 200) }), timeMs: 9 }),
+    "expired",
+  ],
+  ["a build", (scene) => indexEntry(scene, { op: "build" }), "transaction"],
+  ["a sweep", (scene) => indexEntry(scene, { op: "sweep" }), "transaction"],
+];
+for (const [name, entryOf, op] of strictEntries) {
+  const run = (scene: Scene): void => {
+    const [entry, before] = [entryOf(scene), scene.stateHash];
+    fetchOnly(scene, needsOfEntry(entry, indexesOf(scene)), [5, file.byteLength / 4_096]);
+    assert.is(scene.store.apply(entry)?.op, op);
+    // The flush of hundreds of long entries splits pages beyond the neighbours that a prefetch names.
+    if (name === "a build") writeFileSync(scene.path, file, { flag: "r+" });
+    assert.is(scene.store.flush(), "done");
+    assert.is(scene.stateHash === before, op === "failed");
+  };
+  testStored(`under a unique index, ${name} reads only fetched pages`, run, strictState);
+}
+
+testStored(
+  "the trial of a duplicate reads only fetched pages",
+  (scene) => {
+    const [machineNumber, command] = [machineNumbers.keys, encodeCommand(withCodes(50, 100, 300))];
+    fetchOnly(scene, needsOfWrite({ command, machineNumber }, 0, indexesOf(scene)), [2, 100]);
+    assert.equal(machines[machineNumber].effectOf(scene.store, [command]).changedKeys, []);
+  },
+  strictState,
+);
 
 const page = {
   ...wholeQuery,

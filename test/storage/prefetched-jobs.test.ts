@@ -122,8 +122,12 @@ function fetchedFor(rows: RowReader, needs: readonly Need[]): PlainNeed[][] {
   return stages;
 }
 
-/** Calls `use` on the pages of `needs`, which are at most a third of the file. */
+/** The header of the file has the first page of the list of free pages here. */
+const freeListAt = 32;
+
+/** Calls `use` on the pages of `needs`, which are at most a third of the file. Returns the cost of their fetch. */
 function withOnly({ file }: StoredQueue, needs: readonly Need[], use: (scene: Scene) => void) {
+  let cost = { pages: 0, passes: 0 };
   withScene((scene) => {
     const reopen = (): void => {
       scene.store = openedStore(scene.path);
@@ -135,7 +139,8 @@ function withOnly({ file }: StoredQueue, needs: readonly Need[], use: (scene: Sc
     reopen();
     const stages = scene.store.readRows((rows) => fetchedFor(rows, needs));
     assert.ok(stages.length <= 30, `${stages.length} stages`);
-    const { pages } = walkThrough(file, state, stages.flat());
+    const { pages, passes } = walkThrough(file, state, stages.flat());
+    cost = { pages: pages.size, passes };
     assert.ok(3 * pages.size * 4_096 < file.length, `${pages.size} pages`);
     // Only the cache of the system has the fetched pages.
     scene.store.close();
@@ -143,11 +148,14 @@ function withOnly({ file }: StoredQueue, needs: readonly Need[], use: (scene: Sc
     // New rows are added at the end of the table, which is always cached.
     scene.put("z", "");
     scene.store.flush();
-    writeFileSync(scene.path, withPagesOnly(file, pages), { flag: "r+" });
+    // Each flush that adds or frees a page uses the list of free pages, so its first page is always cached too.
+    const cached = new Set([...pages, file.readUInt32BE(freeListAt) || 1]);
+    writeFileSync(scene.path, withPagesOnly(file, cached), { flag: "r+" });
     use(scene);
     // Changes of many neighbours may rebalance further pages, which no prefetch knows.
     writeFileSync(scene.path, file, { flag: "r+" });
   });
+  return cost;
 }
 
 function applyCold(queue: StoredQueue, ...operations: TransactionOperation[]) {
@@ -158,8 +166,8 @@ function applyCold(queue: StoredQueue, ...operations: TransactionOperation[]) {
   return results;
 }
 
-function flushCold(queue: StoredQueue, operation: TransactionOperation): void {
-  withOnly(queue, needsOfCommand(commandOf([operation]), nowMs), (scene) => {
+function flushCold(queue: StoredQueue, operation: TransactionOperation) {
+  return withOnly(queue, needsOfCommand(commandOf([operation]), nowMs), (scene) => {
     run(scene, [operation]);
     assert.is(scene.store.flush(), "done");
     // The flush has changed the file.
@@ -181,7 +189,9 @@ for (const layout of ["records", "keys", "migrating"] as const) {
     test(`work on a long queue of ${layout} with ${kind} reads only fetched pages`, () => {
       const queue = storedQueue(layout, optionsOf);
       const [token = ""] = queue.taken;
-      if (layout !== "migrating" && kind !== "several priorities") flushCold(queue, exchange(10));
+      const { pages, passes } = flushCold(queue, exchange(10));
+      assert.ok(pages <= (kind === "many groups" ? 300 : 150), `${pages} pages`);
+      assert.ok(passes <= 12 + pages / 16, `${passes} passes for ${pages} pages`);
       assert.is(takenIn(applyCold(queue, exchange(10, queue.taken))).length, 10);
       applyCold(queue, add(jobCount, optionsOf(jobCount)), step(token, "second"));
       applyCold(queue, { op: "finishJob", queue: "q", token, result: null });

@@ -133,6 +133,8 @@ const table: readonly Rule[] = [
       ...["node:", "bun:ffi", "console/page.js", "package.json"],
     ],
   },
+  // This example is a web server.
+  { from: "examples/resumable-chat.ts", may: ["kv/", "node:"] },
   { from: "examples/", may: ["kv/", "zod"] },
   // The page runs in browsers. It shares the small parts that need nothing else.
   { from: "console/", may: ["console/", "client/", "server/state/commands/job-rows.ts"] },
@@ -268,7 +270,14 @@ const clientRooms: Readonly<Record<string, readonly string[]>> = {
   "client/indexes/": ["client/values/", "client/requests/", "client/keys/"],
   "client/watch/": ["client/values/", "client/requests/", "client/keys/"],
   "client/locks/": ["client/values/", "client/requests/"],
-  "client/jobs/": ["client/values/", "client/requests/", "client/keys/", "client/locks/"],
+  "client/streams/": ["client/values/", "client/requests/", "client/keys/", "client/watch/"],
+  "client/jobs/": [
+    "client/values/",
+    "client/requests/",
+    "client/keys/",
+    "client/locks/",
+    "client/streams/",
+  ],
   "client/series/": ["client/values/", "client/requests/"],
   "client/objects/": [
     "client/values/",

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { earlierReleases, manualPages, type ManualPage, pageAt, withoutCode } from "./manual.ts";
+import { manualPages, type ManualPage, pageAt, withoutCode } from "./manual.ts";
 import { version } from "../../node/process/version.ts";
 import { root } from "../e2e/executable.ts";
 import { codeFiles, projectFiles } from "./source.ts";
@@ -16,9 +16,7 @@ const pages = manualPages();
 /** The changelog has names that are gone, so only the tests of links read these pages. */
 const linkedPages = [
   ...pages,
-  ...["CHANGELOG.md", earlierReleases, "CONTRIBUTING.md", "SECURITY.md"].map((path) =>
-    pageAt(path),
-  ),
+  ...["CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"].map((path) => pageAt(path)),
 ];
 
 /** The ids that GitHub gives to headings. */
@@ -93,7 +91,10 @@ test("the changelog begins with the version of the package", () => {
   assert.is(/^## (.*)$/m.exec(pageAt("CHANGELOG.md").text)?.[1], version);
 });
 
-test("only the pages on upgrades and stored formats name a release before 1.4.0", () => {
+const matchesIn = (texts: readonly ManualPage[], pattern: RegExp): string[] =>
+  texts.flatMap(({ path, text }) => (text.match(pattern) ?? []).map((each) => `${path}: ${each}`));
+
+test("only the page on upgrades names a release before 1.4.0", () => {
   const release =
     /(?<![\d.])(?:0\.[1-3]|1\.[0-3])\.0(?!\.?\d)|\b(?:version|kv|nodes? of|data from) (?:0\.[1-3]|1\.[0-3])(?!\.?\d)/gi;
   const guides = [
@@ -101,11 +102,14 @@ test("only the pages on upgrades and stored formats name a release before 1.4.0"
     ...["CONTRIBUTING.md", "SECURITY.md"].map((path) => pageAt(path)),
     ...projectFiles().filter(({ path }) => path.startsWith("deploy/")),
   ];
-  const found = guides.flatMap(({ path, text }) => {
-    const names = text.replace(/^## Stored formats$[^]*/m, "").match(release) ?? [];
-    return names.map((name) => `${path}: ${name}`);
-  });
-  assert.equal(found, []);
+  assert.equal(matchesIn(guides, release), []);
+});
+
+test("only the page on upgrades tells users of 1.4.0 or of an edition", () => {
+  // A measurement names the version that it is of.
+  const others = /^README|^docs\/(?:internals\/|operate\/upgrades|reference\/performance)/;
+  const guides = pages.filter(({ path }) => !others.test(path));
+  assert.equal(matchesIn(guides, /(?<!Bun |such as )1\.4\.0|\bedition\b/gi), []);
 });
 
 test("the README is short and leads to the index, which leads to every page", () => {
@@ -116,7 +120,10 @@ test("the README is short and leads to the index, which leads to every page", ()
   const listed = [readme, index, ...linksIn(index)].map(({ path }) => path);
   assert.equal(
     [...new Set(listed)].filter((path) => path.startsWith("docs/")).sort(),
-    [...pages.slice(1).map(({ path }) => path), earlierReleases].sort(),
+    pages
+      .slice(1)
+      .map(({ path }) => path)
+      .sort(),
   );
 });
 

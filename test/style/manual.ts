@@ -10,9 +10,6 @@ export interface ManualPage {
   readonly text: string;
 }
 
-/** The older part of the changelog. It does not describe this version, so `manualPages` leaves it out. */
-export const earlierReleases = "docs/reference/earlier-releases.md";
-
 export function pageAt(path: string, project = root): ManualPage {
   return { path, text: readFileSync(join(project, path), "utf8") };
 }
@@ -26,9 +23,7 @@ export function manualPages(project = root): ManualPage[] {
   const names = existsSync(docs) ? readdirSync(docs, { recursive: true, encoding: "utf8" }) : [];
   names.sort((a, b) => (basename(a) < basename(b) ? -1 : 1));
   const pages = names.filter((name) => name.endsWith(".md")).map((name) => `docs/${name}`);
-  return ["README.md", ...pages]
-    .filter((path) => path !== earlierReleases)
-    .map((path) => pageAt(path, project));
+  return ["README.md", ...pages].map((path) => pageAt(path, project));
 }
 
 export const manualText = (): string =>

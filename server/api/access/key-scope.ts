@@ -17,6 +17,7 @@ import { createHash } from "node:crypto";
 import type { DenoPort } from "../../store/deno.ts";
 import type { ObjectPort } from "../../store/objects.ts";
 import { hasShortLife, type WriteOptions } from "../../store/options.ts";
+import { callWithoutHolder } from "./holders.ts";
 import type { KnownToken } from "./token-table.ts";
 
 type Keyed = Pick<WriteOptions, "idempotencyKey">;
@@ -55,6 +56,16 @@ export const denoOf = (deno: DenoPort, name: string): DenoPort => ({
 });
 
 /** The objects as the programs with this token see them. */
-export const objectsOf = (objects: ObjectPort, { stored, ended }: KnownToken): ObjectPort => ({
-  call: (asked) => objects.call({ ...scopedTo(stored.name, asked), ended }),
+export const objectsOf = (
+  objects: ObjectPort,
+  token: KnownToken,
+  keyspace: string,
+): ObjectPort => ({
+  async call(asked) {
+    const answer = await objects.call({
+      ...scopedTo(token.stored.name, asked),
+      ended: token.ended,
+    });
+    return answer.ok ? answer : callWithoutHolder(answer, token.rightsIn(keyspace));
+  },
 });

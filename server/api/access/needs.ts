@@ -9,6 +9,7 @@ import type {
   TransactionOperation,
   TransactionCommand,
 } from "../../state/commands/transaction.ts";
+import { streamOfKey, streamRowsPrefix } from "../../state/streams/stream-rows.ts";
 import { archiveElections } from "../../store/archive.ts";
 import type { ClusterPort } from "../../store/cluster.ts";
 import { rangeOf, type RowSelection } from "../../store/options.ts";
@@ -60,13 +61,21 @@ const row =
 
 const [reads, writes, streams] = [row("read"), row("write"), row("stream")];
 
+/** The rows of a stream need the right on its name. */
 const onKey =
   (action: KeyAction) =>
-  (key: string): Need => ({ kind: "key", action, key });
+  (key: string): Need => ({ kind: "key", action, key: streamOfKey(key) ?? key });
 
 const onRange =
   (action: KeyAction) =>
-  (selection: RowSelection): Need => ({ kind: "range", action, range: rangeOf(selection) });
+  (selection: RowSelection): Need => {
+    const { prefix = "" } = selection;
+    if (streamOfKey(prefix) !== null) return onKey(action)(prefix);
+    const names = prefix.startsWith(streamRowsPrefix) && {
+      prefix: prefix.slice(streamRowsPrefix.length),
+    };
+    return { kind: "range", action, range: rangeOf(names || selection) };
+  };
 
 const one = (kind: "anyWrite" | "monitor" | "backup" | "admin" | "nothing") => (): Need => ({
   kind,
@@ -244,7 +253,9 @@ function needsOfTransaction({
   return all.length === 0 ? { kind: "anyWrite" } : all;
 }
 
-function needOfCondition({ kind, key }: TransactionCondition): Need {
+function needOfCondition(condition: TransactionCondition): Need {
+  const { kind, key } = condition;
+  if (kind === "unchanged") return { kind: "range", action: "read", range: condition.list.range };
   // The name of the queue follows its kind, such as `lock/deploy`.
   return onKey("read")(kind === "holder" ? key.slice(key.indexOf("/") + 1) : key);
 }
@@ -289,6 +300,8 @@ const operationNeeds: {
   cancelJob: onJobs,
   finishJob: onJobs,
   appendStep: onJobs,
+  // The name of a stream counts as a key. A reader renews its sliding time to live.
+  stream: ({ key, action }) => onKey(action === "renew" ? "read" : "write")(key),
   migrateJobs: one("admin"),
   keepJobHistory: one("admin"),
   holdDates: one("admin"),

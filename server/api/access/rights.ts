@@ -47,7 +47,7 @@ export type Need =
 export const prefixesMax = 64;
 
 /** The rights in one keyspace. */
-type KeyspaceRights = Rights & { readonly mayReport?: true };
+export type KeyspaceRights = Rights & { readonly mayReport?: true };
 
 export function allows(rights: KeyspaceRights, need: Need): boolean {
   if (rights.admin === true) return true;

@@ -88,8 +88,13 @@ export function foreignRequest(
   };
 }
 
+/** The headers of streams that are in requests and in responses. */
+const streamHeaders =
+  "KV-Keep, Producer-Epoch, Producer-Seq, Stream-Closed, Stream-Expires-At, Stream-TTL";
+
 const exposedHeaders =
-  "ETag, X-KV-Revision, X-KV-Revisions, X-KV-Create-Revision, X-KV-Level, X-KV-Age, X-KV-Min-Revision, X-KV-Cluster, X-KV-Keyspace, X-KV-Shard, X-KV-Shards, X-KV-Outcome, X-KV-Timed-Keys, X-KV-Jobs-Max, X-TTL, X-Expires-At, X-Lease, Retry-After";
+  "ETag, X-KV-Revision, X-KV-Revisions, X-KV-Create-Revision, X-KV-Level, X-KV-Age, X-KV-Min-Revision, X-KV-Cluster, X-KV-Keyspace, X-KV-Shard, X-KV-Shards, X-KV-Outcome, X-KV-Timed-Keys, X-KV-Jobs-Max, X-TTL, X-Expires-At, X-Lease, Location, Retry-After, " +
+  `${streamHeaders}, Producer-Expected-Seq, Producer-Received-Seq, Stream-Cursor, Stream-Next-Offset, Stream-SSE-Data-Encoding, Stream-Up-To-Date`;
 
 /** The headers that let a page of an allowed origin read an answer. Null for all other requests. */
 export function corsHeaders(request: RequestHead, { origins }: WebGuardOptions) {
@@ -115,7 +120,8 @@ export function withCorsHeaders(
 
 const allowedHeaders =
   "Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, Last-Event-ID, " +
-  "KV-Resent, KV-Steps, KV-Take, KV-Wait, X-KV-Cluster, X-KV-Keyspace, X-Lease, X-TTL";
+  "KV-Resent, KV-Steps, KV-Take, KV-Wait, X-KV-Cluster, X-KV-Keyspace, X-Lease, X-TTL, " +
+  `${streamHeaders}, Producer-Id, Stream-Seq`;
 
 /** The answer to a preflight request: which methods and headers a page may use. */
 export function preflight(methods: string): HttpAnswer {

@@ -20,7 +20,7 @@ export type RequestClass = "read" | "write";
 const denoDataPath = /^(?:\/deno\/[^/]+)?\/v2\/(?:snapshot_read|atomic_write)$/;
 
 /** Parameters with which the client itself says how long the request may wait. */
-const waits = /[?&](?:wait|min_revision|max_stale)=/;
+const waits = /[?&](?:wait|live|min_revision|max_stale)=/;
 
 const failure: Failure = {
   ok: false,

@@ -58,6 +58,7 @@ export function problemAnswer(failure: Failure, options: ProblemOptions = {}): W
     leader: failure.leader,
     keys: failure.keys?.map(withoutTokens),
     shard: failure.shard,
+    duplicate: failure.duplicate,
     refusal: failure.refusal,
     ...options.fields,
   });

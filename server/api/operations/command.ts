@@ -90,7 +90,10 @@ export interface DeclaredCommand<Set extends FieldSet = FieldSet> extends Comman
   ): Promise<ReplyForms | Failure>;
   /** In place of `run`: the command prints these rows, page by page. If it returns undefined, `run` is used. */
   listing?(values: ValuesOf<Set>): PagedListOptions | undefined;
-  /** In place of `run`: the command prints lines until `signal` aborts. The lines of a batch are printed together. */
+  /**
+   * In place of `run`: the command prints lines until `signal` aborts. The lines of a batch are printed together. If the command has
+   * `run` too, its lines end by themselves, and only a shell prints them.
+   */
   follow?(
     store: CommandStore,
     values: ValuesOf<Set>,
@@ -116,6 +119,10 @@ export interface PagedListOptions extends ListRowsOptions {
 export interface StreamLine {
   readonly type: "line";
   readonly text: string | null;
+  /** If set, `text` shows these bytes, and is no whole line. A shell command writes them unchanged into a pipe. */
+  readonly bytes?: Uint8Array;
+  /** A note that follows the data. A shell command writes it to standard error. */
+  readonly remark?: string;
   readonly json: object;
 }
 

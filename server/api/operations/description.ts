@@ -52,6 +52,16 @@ const problem = component(
       "With `cross_shard`: two keys that do not belong together.",
     ),
     shard: optionalField(natural, "In a keyspace with several shards: the one that cannot serve."),
+    duplicate: optionalField(
+      v.looseObject({
+        prefix: v.string(),
+        fields: v.array(v.string()),
+        key: v.string(),
+        values: v.array(v.unknown()),
+        holder: v.optional(v.string()),
+      }),
+      "With `duplicate`: the index, the rejected key, its values, and the key that has them if the token may read it.",
+    ),
     refusal: optionalField(
       v.looseObject({ code: v.optional(v.string()), data: v.optional(v.unknown()) }),
       "With `refused`: the code and the data that the method has given.",

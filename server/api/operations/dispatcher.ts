@@ -29,7 +29,7 @@ import { methodNotAllowed, problemAnswer } from "../http/problem.ts";
 import type { HttpOptions } from "./http-options.ts";
 import { pathValues, runOperation } from "./input.ts";
 import { answerInKeyspace, meantKeyspace, missingPrefix } from "./keyspace-request.ts";
-import type { Admitted, Answering, Arrived } from "./operation.ts";
+import { mayStream, type Admitted, type Answering, type Arrived } from "./operation.ts";
 import type { Resource } from "./routes.ts";
 import { undeclaredPart, type RequestSource } from "./undeclared-parts.ts";
 import { withHeaders } from "./with-headers.ts";
@@ -235,12 +235,20 @@ export class HttpDispatcher {
         ? this.#served(resource, call)
         : this.#probed(resource, call);
     }
-    let answer = this.#admitted(resource, call, admission, "client");
+    let answer = this.#ofClient(resource, call, admission);
     if (admission.ok && admission.hasToken)
       answer = withTimedKeys(answer, call.head, this.#options);
     if (!namesCluster(call.target)) return answer;
     // The cluster may form while the request waits.
     return Promise.resolve(answer).then((late) => withHeaders(late, clusterHeaders(this.#options)));
+  }
+
+  #ofClient(resource: Resource, call: Arrived, admission: GateAnswer): Answering {
+    const operation = resource.operations.get(call.head.method);
+    if (operation?.atFirstNode === undefined)
+      return this.#admitted(resource, call, admission, "client");
+    const execute = (): Answering => this.#admitted(resource, call, admission, "client");
+    return operation.atFirstNode(execute, call, this.#options);
   }
 
   #probed(resource: Resource, call: Arrived): Answering {
@@ -284,7 +292,7 @@ export class HttpDispatcher {
     const { port, token = null } = admission;
     const node = this.#options;
     const operation = resource.operations.get(call.head.method);
-    const isStream = operation?.mayStream === true && call.head.method === "GET";
+    const isStream = mayStream(operation, call.target) && call.head.method === "GET";
     const request = {
       call,
       path,

@@ -70,6 +70,7 @@ export const jobNameField = (bytesMax: number, label: string) =>
   );
 
 export const jobIdField = jobNameField(jobIdBytesMax, "ID");
+export const jobGroupField = jobNameField(jobIdBytesMax, "NAME");
 
 const priorityField = withTraits(countField(-priorityMax, priorityMax), {
   label: "N",
@@ -128,7 +129,7 @@ export const newJobFields = {
     "The id is free again when a worker has `taken` the job, or when the job has `ended`, also by a failure.",
   ),
   group: optionalField(
-    jobNameField(jobIdBytesMax, "NAME"),
+    jobGroupField,
     "The groups of a queue take turns, and the jobs of a group are taken in the order of adding. Not with `delay`, `at` or `priority`.",
   ),
   groupMax: optionalField(

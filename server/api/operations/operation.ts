@@ -133,6 +133,8 @@ export interface HttpOperation<
   handle?(call: Admitted): Answering;
   /** In place of `run`, with `access`: answers without the gate. */
   serve?(call: Arrived, options: HttpOptions, resource: Resource): Answering;
+  /** Wraps the execution at the node that the client has asked. `execute` may relay the request to another node. */
+  atFirstNode?(execute: () => Answering, call: Arrived, node: NodeFacts): Answering;
   /** `public` needs neither a token nor a known host. `own` asks the gate and the guards itself. */
   readonly access?: "public" | "own";
   /** For another protocol: the response to a request that is rejected before the operation runs. Default: a problem document. */
@@ -166,8 +168,8 @@ export interface HttpOperation<
   readonly ignoresUnrelatedJson?: boolean;
   /** The write declares no body, and decides itself whether a request may have one. */
   readonly checksBody?: boolean;
-  /** The answer may be a `Response`. */
-  readonly mayStream?: boolean;
+  /** The answer may be a `Response`, which takes the slower way through the server. A function decides it for each target. */
+  readonly mayStream?: boolean | ((target: string) => boolean);
   /** It may need the history. If its replica has too little, another one answers (`past-requests.ts`). */
   readonly readsHistory?: boolean;
   /** `HEAD` is not supported, because the headers say nothing about the data. */
@@ -201,6 +203,11 @@ export interface PathPrefix {
 
 export const methodOf = ({ route }: Pick<HttpOperation, "route">): HttpMethod =>
   route.slice(0, route.indexOf(" ")) as HttpMethod;
+
+export const mayStream = (operation: HttpOperation | undefined, target: string): boolean =>
+  typeof operation?.mayStream === "function"
+    ? operation.mayStream(target)
+    : operation?.mayStream === true;
 
 export const templateOf = ({ route }: Pick<HttpOperation, "route">): string =>
   route.slice(route.indexOf(" ") + 1);

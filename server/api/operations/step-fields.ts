@@ -40,7 +40,7 @@ export const stepFields = {
   name: stepNameField,
   value: optionalField(
     v.string("a string with JSON"),
-    "For `step`: its result, as JSON in a string. For the last `try`: its error.",
+    "For `step`: its result, as JSON in a string. For the last `try`: its error; for an earlier one: its outputs.",
   ),
   untilMs: optionalField(
     countField(0, atMsMax),

@@ -4,7 +4,6 @@ import { Buffer } from "node:buffer";
 import { isBytes } from "../../../client/wire/realms.ts";
 import { HeaderFields } from "../../api/http/head.ts";
 import { BodyPieces } from "../../api/http/pieces.ts";
-import { earlierCommandHeader, isOfEarlierCommand } from "../../api/operations/earlier-command.ts";
 import { shardHeader } from "../../api/operations/keyspace-request.ts";
 import type { Arrived, OperationAnswer } from "../../api/operations/operation.ts";
 import { nodeId } from "../../raft/entry.ts";
@@ -21,8 +20,7 @@ const unreadHeader = "x-kv-unread";
 const piecesHeader = "kv-relay-pieces";
 
 /** The first node has checked these against its own hosts and origins, or they concern only its connection. */
-const ofFirstNode =
-  /^(?:host|origin|sec-|cookie|connection|user-agent|accept-encoding|x-kv-unread|kv-relay-)/;
+const ofFirstNode = /^(?:host|origin|sec-|cookie|connection|accept-encoding|x-kv-unread|kv-relay-)/;
 
 export function relayedContentOf({
   head,
@@ -31,8 +29,6 @@ export function relayedContentOf({
   const given = head.headers as Iterable<[string, string]>;
   const headers = [...given].filter(([name]) => !ofFirstNode.test(name));
   headers.push([piecesHeader, "1"]);
-  if (head.method === "GET" && isOfEarlierCommand(head.headers))
-    headers.push([earlierCommandHeader, "1"]);
   if (isBytes(body)) return { headers, body };
   return { headers: [...headers, [unreadHeader, JSON.stringify(body)]], body: new Uint8Array() };
 }

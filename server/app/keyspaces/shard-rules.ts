@@ -14,6 +14,7 @@ import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import { firstKey } from "../../state/commands/key-range.ts";
 import type { TransactionCommand } from "../../state/commands/transaction.ts";
 import { isHidden, leaseOfKey, queueOfPlace, tokenOfPlace } from "../../state/rows/hidden-rows.ts";
+import { streamOfKey } from "../../state/streams/stream-rows.ts";
 import { shownValue, type Failure } from "../../store/failure.ts";
 import type { ReadOptions, RowSelection } from "../../store/options.ts";
 import { namedIn, nameOfQueue } from "../../store/transaction-keys.ts";
@@ -121,6 +122,8 @@ export class ShardRules {
 
   /** Sessions read the rows of leases and queues by their hidden keys. The record of a job is read after its queue was checked. */
   #hidden(key: string): Failure | null {
+    const stream = streamOfKey(key);
+    if (stream !== null) return this.key(stream);
     const queue = queueOfPlace(key);
     // The prefix of all leases gives 0.
     if (queue === null) return this.lease(leaseOfKey(key) || undefined);

@@ -37,11 +37,14 @@ import {
   jsonInText,
   queryProblem,
 } from "./fields.ts";
-import { definitionText, progressText, stateText } from "./index-text.ts";
+import { blockedAdvice, definitionText, progressText, stateText } from "./index-text.ts";
 import { createIndex, deleteIndex, findRows, listIndexes } from "./operations.ts";
 import { fieldTextLengthMax, type FieldValue } from "../../state/commands/field-index.ts";
 
-const flatFlag = { flat: "the index omits keys with a slash after the prefix" };
+const definitionFlags = {
+  flat: "the index omits keys with a slash after the prefix",
+  unique: "the index rejects a second key with equal values",
+};
 
 // ------------------------------------------------------------------ create, list, delete
 
@@ -56,7 +59,7 @@ const createCommand = ownCommand({
   example: "index create user/ team,score",
   fields: { ...definitionFields, noWait: v.optional(booleanField) },
   words: ["prefix", "fields"],
-  flags: { ...flatFlag, noWait: "do not wait for the build" },
+  flags: { ...definitionFlags, noWait: "do not wait for the build" },
   isWrite: true,
   hasProgress: true,
   ifInterrupted: "a build that has begun continues: check with index list",
@@ -78,8 +81,8 @@ interface BuildWatch {
   readonly tell: ((line: string) => void) | undefined;
 }
 
-/** A paused build may never end, so the wait fails then. */
-async function untilBuilt(
+/** A paused or blocked build may never end, so the wait fails then. */
+export async function untilBuilt(
   store: CommandStore,
   first: IndexStatus,
   { signal, tell }: BuildWatch,
@@ -100,6 +103,10 @@ async function untilBuilt(
     status = sent.answer.indexes.find((each) => isSameIndex(each, first));
   }
   if (status?.state === "ready") return { ok: true, status };
+  if (status?.blocked !== undefined) {
+    const code = status.blocked.holder === undefined ? "too_large" : "duplicate";
+    return failure(code, `the index is ${stateText(status)}; ${blockedAdvice}`);
+  }
   return failure("conflict", "another request has deleted the index during its build");
 }
 
@@ -135,7 +142,7 @@ const deleteCommand = ownCommand({
   example: "index delete user/ team,score",
   fields: definitionFields,
   words: ["prefix", "fields"],
-  flags: flatFlag,
+  flags: definitionFlags,
   isWrite: true,
   async run(store, definition, signal) {
     const sent = await sendOperation(store, deleteIndex, definition, { signal });
@@ -254,7 +261,7 @@ const findCommand = ownCommand({
   fields: findFields,
   words: ["prefix", "fields", "equals"],
   flags: {
-    ...flatFlag,
+    ...definitionFlags,
     start: "the next field has at least this value",
     end: "the next field is less than this value",
     startsWith: "the next field begins with this text",

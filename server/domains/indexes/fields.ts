@@ -4,8 +4,11 @@ import * as v from "valibot";
 import type { CommandProblem } from "../../api/operations/command.ts";
 import { booleanField } from "../../api/operations/common-fields.ts";
 import {
+  arrayFieldOf,
+  arrayMark,
   fieldPathBytesMax,
   fieldTextLengthMax,
+  hasAtMostOneArray,
   indexFieldsMax,
   isFieldPath,
   isIndexPrefix,
@@ -33,24 +36,33 @@ const foreignPath = /^\s|\s$|^\$\.|\[.*\]/;
 function pathsIn(text: string): readonly string[] | null {
   const paths = text.split(",");
   const fits = paths.length <= indexFieldsMax && new Set(paths).size === paths.length;
-  return fits && paths.every((path) => isFieldPath(path) && !foreignPath.test(path)) ? paths : null;
+  const isOwn = (path: string) =>
+    isFieldPath(path) && !foreignPath.test(path.replace(arrayMark, ""));
+  return fits && paths.every(isOwn) && hasAtMostOneArray(paths) ? paths : null;
 }
 
 const pathsField = withTraits(
   parsedBy(
     v.string(),
     pathsIn,
-    `1 to ${indexFieldsMax} different fields of at most ${fieldPathBytesMax} bytes, without $., [] or a space beside a comma, such as team,address.city`,
+    `1 to ${indexFieldsMax} different fields of at most ${fieldPathBytesMax} bytes, with at most one [] and without $., [0] or a space beside a comma, such as team,address.city or tags[]`,
   ),
   { label: "FIELDS", toWire: (paths) => paths.join(), jsonSchema: { type: "string" } },
 );
 
 export const definitionFields = {
   prefix: documented(indexPrefixField, "The beginning of the indexed keys. May be empty."),
-  fields: documented(pathsField, "The indexed fields, such as `team,address.city`."),
+  fields: documented(
+    pathsField,
+    "The indexed fields, such as `team,address.city`. One field may name the elements of an array, as in `tags[]` or `orders[].sku`.",
+  ),
   flat: documented(
     v.optional(booleanField, false),
     "The index omits keys with a slash after `prefix`.",
+  ),
+  unique: optionalField(
+    booleanField,
+    "No two keys may have equal values in all fields, unless one value is null.",
   ),
 };
 
@@ -111,6 +123,14 @@ export function queryProblem(
   if (equals.length > fields.length) {
     const detail = `the query has ${equals.length} values, but the index has ${counted(fields.length, "field", "fields")}`;
     return { at: "equals", problem: [detail, "give at most one value for each field"] };
+  }
+  const arrayAt = arrayFieldOf({ fields });
+  if (arrayAt >= equals.length) {
+    const detail = `the query has no value for the array field ${fields[arrayAt]}`;
+    return {
+      at: "equals",
+      problem: [detail, "give one element, and a value for each field before it"],
+    };
   }
   if (equals.some(isLargeId)) {
     const detail = "an index cannot tell integers beyond 2^53 from their neighbours";

@@ -2,26 +2,30 @@
 
 import {
   fieldIndexesMax,
+  indexElementsMax,
   overlappingIndexesMax,
   type FieldIndexDefinition,
 } from "../../state/commands/field-index.ts";
+import { depthMax } from "../../state/indexes/field-encoding.ts";
+import type { BlockedBuild } from "../../state/indexes/index-list.ts";
 import { counted } from "../../store/format/counted.ts";
 import { renderKey } from "../../store/format/terminal-text.ts";
 import type { IndexStatus } from "../../store/indexes.ts";
 import { shellWord } from "../../store/format/shell-word.ts";
 
 /** The definition as the words of a command at the prompt. */
-export const definitionText = ({ prefix, fields, flat }: FieldIndexDefinition): string =>
-  `${renderKey(prefix)} ${renderKey(fields.join())}${flat ? " --flat" : ""}`;
+export const definitionText = ({ prefix, fields, flat, unique }: FieldIndexDefinition): string =>
+  `${renderKey(prefix)} ${renderKey(fields.join())}${flat ? " --flat" : ""}${unique ? " --unique" : ""}`;
 
 /** The command for a shell that creates the index. */
 export function creationCommand(
-  { prefix, fields, flat }: FieldIndexDefinition,
+  { prefix, fields, flat, unique }: FieldIndexDefinition,
   keyspace?: string,
 ): string {
   const words = [prefix, fields.join()];
   const flags = [
     ...(flat ? ["--flat"] : []),
+    ...(unique ? ["--unique"] : []),
     ...(keyspace === undefined ? [] : ["--keyspace", keyspace]),
   ];
   const hasDash = words.some((word) => word.startsWith("-"));
@@ -38,7 +42,15 @@ const pauseTexts = {
   disk: "paused until the disks have space",
 };
 
-export function stateText({ state, paused }: IndexStatus): string {
+function blockedText({ key, holder }: BlockedBuild): string {
+  if (holder !== undefined) return `${renderKey(key)} has the same value as ${renderKey(holder)}`;
+  return `${renderKey(key)} has more than ${indexElementsMax} elements or ${depthMax} levels`;
+}
+
+export const blockedAdvice = "correct the value, and create the index again";
+
+export function stateText({ state, paused, blocked }: IndexStatus): string {
+  if (blocked !== undefined && state === "blocked") return `blocked (${blockedText(blocked)})`;
   if (state === "incomplete") return "incomplete (create or delete it again)";
   return paused === undefined ? state : `${state} (${pauseTexts[paused]})`;
 }

@@ -11,6 +11,7 @@ import { mergedCount } from "../../api/shards/merged-count.ts";
 import { mergedPage } from "../../api/shards/merged-page.ts";
 import { must } from "../../base/assert.ts";
 import { defaultLimits } from "../../limits.ts";
+import { definitionOf } from "../../state/commands/field-index.ts";
 import { groupedBy } from "../../state/commands/grouped.ts";
 import { compareKeys } from "../../state/commands/key-range.ts";
 import { rowOfJson, type JsonRow } from "../../store/format/json-row.ts";
@@ -20,25 +21,23 @@ import { compareDefinitions } from "./replica-indexes.ts";
 
 /** `all` has the statuses of all shards. The result has one status for each definition. */
 export function mergedStatuses(all: readonly IndexStatus[], layout: ShardLayout): IndexStatus[] {
-  const groups = groupedBy(all, ({ prefix, fields, flat }) =>
-    JSON.stringify([prefix, fields, flat]),
-  );
+  const groups = groupedBy(all, (status) => JSON.stringify(definitionOf(status)));
   return [...groups.values()].map((parts) => mergedStatus(parts, layout)).sort(compareDefinitions);
 }
 
 /** `parts` has the status of one index on each shard that knows it. */
 export function mergedStatus(parts: readonly IndexStatus[], layout: ShardLayout): IndexStatus {
-  const { prefix, fields, flat } = must(parts[0], "a shard has the index");
+  const definition = definitionOf(must(parts[0], "a shard has the index"));
+  const { prefix } = definition;
   const building = parts.filter(({ state }) => state === "building");
   return {
-    prefix,
-    fields,
-    flat,
+    ...definition,
     state: mergedState(parts, shardOfSelection({ prefix }, layout) === null ? layout.shards : 1),
     entries: parts.reduce((sum, part) => sum + part.entries, 0),
     skipped: parts.reduce((sum, part) => sum + part.skipped, 0),
     builtThrough: building.map((part) => part.builtThrough ?? "").sort(compareKeys)[0] || undefined,
     paused: building.find(({ paused }) => paused !== undefined)?.paused,
+    blocked: parts.find(({ blocked }) => blocked !== undefined)?.blocked,
   };
 }
 
@@ -46,6 +45,7 @@ function mergedState(parts: readonly IndexStatus[], shardCount: number): IndexSt
   const kept = parts.filter(({ state }) => state !== "dropping");
   if (kept.length === 0) return "dropping";
   if (kept.length < shardCount) return "incomplete";
+  if (kept.some(({ state }) => state === "blocked")) return "blocked";
   return kept.every(({ state }) => state === "ready") ? "ready" : "building";
 }
 

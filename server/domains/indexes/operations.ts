@@ -48,28 +48,42 @@ const onSomeShards = (failure: Failure): Failure =>
     ? partlyApplied(failure, "only some shards may have the index, so create or delete it again")
     : failure;
 
+const uniqueOverShards = notApplied({
+  ok: false,
+  code: "cross_shard",
+  detail:
+    "the keys of a unique index must be on one shard; give its prefix a whole shard key, as in {shop}user/, or use a keyspace with one shard",
+  field: "prefix",
+});
+
 const createdSchema = v.object({ created: v.boolean(), ...indexStatusSchema.entries });
 const isCreated = ({ created }: ValueOf<typeof createdSchema>): boolean => created;
 
 export const createIndex = operation({
   id: "createIndex",
   summary: "Creates an index",
-  description: "Does not wait for the build. If the index exists, `read` is enough.",
+  description:
+    "Does not wait for the build. If the index exists, `read` is enough. With `admin`, a blocked build continues.",
   route: "PUT /v1/indexes",
   query: definitionFields,
   shardBy: byPrefix,
   answer: writtenKind("The index exists.", createdSchema),
-  errors: { 409: "There are too many indexes." },
+  errors: {
+    409: "There are too many indexes.",
+    501: "The feature `strict-indexes` is not enabled.",
+  },
   async run({ store }, definition, call) {
     const found = await store.indexes.status(definition);
-    if (found.ok) return { ...found, created: false };
-    if (found.code !== "not_found") return notApplied(found);
+    if (found.ok && found.state !== "blocked") return { ...found, created: false };
+    if (!found.ok && found.code !== "not_found") return notApplied(found);
     const made = await store.indexes.create(definition, call.once);
     if (made.ok || made.code !== "forbidden") return made;
+    if (found.ok) return { ...found, created: false };
     const advice = creationAdvice(definition, call.node.keyspace);
     return { ...made, detail: `the index must be created, and ${made.detail}; ${advice}` };
   },
-  async overShards(shards, _, call) {
+  async overShards(shards, { unique }, call) {
+    if (unique === true) return uniqueOverShards;
     const done = await writeOnEachShard(shards, call, isCreated);
     if (!done.ok) return onSomeShards(done);
     const status = mergedStatus(done.parts, shards.layout);

@@ -15,8 +15,17 @@ export type PlaceUse = "ascending" | "descending" | "count" | "merged count";
 
 /** The beginning of all places of a query. */
 export function placePrefixOf(query: IndexQuery, use: PlaceUse): string {
-  const { prefix, fields, flat, equals, start, end } = query;
-  const text = JSON.stringify([use, prefix, fields, flat, equals, start, end]);
+  const { prefix, fields, flat, unique, equals, start, end } = query;
+  const text = JSON.stringify([
+    use,
+    prefix,
+    fields,
+    flat,
+    equals,
+    start,
+    end,
+    ...(unique === true ? [unique] : []),
+  ]);
   return shardHash(text).toString(16).padStart(8, "0");
 }
 

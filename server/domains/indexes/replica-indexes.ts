@@ -9,7 +9,12 @@
 import { assert } from "../../base/assert.ts";
 import type { Index } from "../../raft/entry.ts";
 import type { CommandResult, Query } from "../../state/commands/command.ts";
-import type { FieldIndexCommand, FieldIndexDefinition } from "../../state/commands/field-index.ts";
+import {
+  definitionOf,
+  isStrict,
+  type FieldIndexCommand,
+  type FieldIndexDefinition,
+} from "../../state/commands/field-index.ts";
 import { compareKeys } from "../../state/commands/key-range.ts";
 import {
   exceededLimit,
@@ -26,7 +31,13 @@ import {
 } from "../../state/indexes/index-rows.ts";
 import { entryRange } from "../../state/indexes/index-view.ts";
 import { isHidden } from "../../state/rows/hidden-rows.ts";
-import { conflict, notApplied, type Failure, type Result } from "../../store/failure.ts";
+import {
+  conflict,
+  notApplied,
+  notImplemented,
+  type Failure,
+  type Result,
+} from "../../store/failure.ts";
 import type {
   IndexCountOptions,
   IndexPort,
@@ -42,7 +53,7 @@ import type {
   RowSelection,
 } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";
-import { definitionText, limitTexts, progressText } from "./index-text.ts";
+import { blockedAdvice, definitionText, limitTexts, progressText } from "./index-text.ts";
 import { foreignPlace, placePrefixOf, placesIn } from "./places.ts";
 
 export interface ReplicaIndexesOptions extends Pick<Store, "list" | "count"> {
@@ -53,6 +64,10 @@ export interface ReplicaIndexesOptions extends Pick<Store, "list" | "count"> {
   readonly read: (query: Query, options: ReadOptions) => Promise<QueryAnswer>;
   /** The lack of space that pauses builds. */
   readonly shortage: () => IndexStatus["paused"];
+  /** Whether this node knows that the feature `strict-indexes` is in force. */
+  readonly mayBeStrict: () => boolean;
+  /** Waits until this node has applied every acknowledged write. */
+  readonly refresh: () => Promise<Failure | null>;
 }
 
 type Seen = { readonly revision: Index };
@@ -63,19 +78,29 @@ const notBefore = ({ revision }: Seen): ReadOptions => ({ level: "local", minRev
 /** Names only indexes under the asked prefix, which the caller may read. */
 function missingIndex(definition: FieldIndexDefinition, indexes: readonly FieldIndex[]): Failure {
   const others = indexes.filter(({ prefix }) => prefix.startsWith(definition.prefix)).slice(0, 3);
+  const [asked, { unique }] = [definitionText(definition), definition];
+  const twin = indexes.find((each) => isSameIndex(each, { ...definition, unique: !unique }));
+  if (twin !== undefined) {
+    const detail = `there is no index ${asked}, but the index ${definitionText(twin)}; ${unique ? "leave out" : "add"} \`unique\``;
+    return { ok: false, code: "not_found", detail, field: "index" };
+  }
   const advice = others.map((each) => `, or use the index ${definitionText(each)}`).join("");
   return {
     ok: false,
     code: "not_found",
-    detail: `there is no index ${definitionText(definition)}; create it first${advice}`,
+    detail: `there is no index ${asked}; create it first${advice}`,
     field: "index",
   };
 }
 
-const unready = (definition: FieldIndexDefinition, progress: string): Failure => ({
+const unready = (
+  definition: FieldIndexDefinition,
+  progress: string,
+  isBlocked = false,
+): Failure => ({
   ok: false,
   code: "conflict",
-  detail: `the index ${definitionText(definition)} is ${progress}; retry when kv index list shows it as ready`,
+  detail: `the index ${definitionText(definition)} is ${progress}; ${isBlocked ? blockedAdvice : "retry when kv index list shows it as ready"}`,
   field: "index",
 });
 
@@ -87,7 +112,8 @@ const changedMeanwhile = conflict(
 export const compareDefinitions = (a: FieldIndexDefinition, b: FieldIndexDefinition): number =>
   compareKeys(a.prefix, b.prefix) ||
   compareKeys(a.fields.join(), b.fields.join()) ||
-  Number(a.flat) - Number(b.flat);
+  Number(a.flat) - Number(b.flat) ||
+  Number(a.unique === true) - Number(b.unique === true);
 
 export class ReplicaIndexes implements IndexPort {
   readonly #options: ReplicaIndexesOptions;
@@ -101,7 +127,12 @@ export class ReplicaIndexes implements IndexPort {
     if (!written.ok) return written;
     const { succeeded, revision } = written;
     if (succeeded) {
-      const status = { ...definition, state: "building", entries: 0, skipped: 0 } as const;
+      const status = {
+        ...definitionOf(definition),
+        state: "building",
+        entries: 0,
+        skipped: 0,
+      } as const;
       return { ok: true, created: true, ...status, revision } as const;
     }
     const seen = await this.#definitions(notBefore(written));
@@ -183,10 +214,10 @@ export class ReplicaIndexes implements IndexPort {
   ): Promise<Found | Failure> {
     const before = await this.#find(query, options);
     if (!before.ok) return before;
-    const { id, isReady } = before.found;
+    const { id, isReady, blocked } = before.found;
     if (!isReady) {
       const known = await this.#statusOf(before.found, before);
-      return known.ok ? unready(query, progressText(known.status)) : known;
+      return known.ok ? unready(query, progressText(known.status), blocked !== undefined) : known;
     }
     const entries = { prefix: entriesPrefix(id), ...entryRange(id, query) };
     const showsPastDates = options.level !== "local";
@@ -199,15 +230,25 @@ export class ReplicaIndexes implements IndexPort {
     return { ...found, ...before.meta } as Found;
   }
 
-  async #write(
-    op: "create" | "drop",
-    { prefix, fields, flat }: FieldIndexDefinition,
-    options: OnceOptions,
-  ) {
-    const written = await this.#options.write({ op, prefix, fields, flat }, options);
+  async #write(op: "create" | "drop", definition: FieldIndexDefinition, options: OnceOptions) {
+    const obstacle = isStrict(definition) ? await this.#strictObstacle(definition) : null;
+    if (obstacle !== null) return notApplied(obstacle);
+    const written = await this.#options.write({ op, ...definitionOf(definition) }, options);
     if (!written.ok) return written;
     assert(written.result.op === "transaction", "the result is that of a transaction");
     return { ok: true, ...written.result } as const;
+  }
+
+  async #strictObstacle({ unique }: FieldIndexDefinition): Promise<Failure | null> {
+    const { mayBeStrict, refresh } = this.#options;
+    const failure = mayBeStrict() ? null : await refresh();
+    if (failure !== null || mayBeStrict()) return failure;
+    const [what, field] =
+      unique === true ? ["a unique index", "unique"] : ["an index of an array", "fields"];
+    return notImplemented(
+      `${what} needs the feature strict-indexes; upgrade all nodes, and end the hold`,
+      field,
+    );
   }
 
   async #find(definition: FieldIndexDefinition, options: ReadOptions) {
@@ -223,18 +264,20 @@ export class ReplicaIndexes implements IndexPort {
   }
 
   async #statusOf(
-    { id, prefix, fields, flat, isReady }: FieldIndex,
+    fieldIndex: FieldIndex,
     seen: Seen,
     isDropped = false,
   ): Promise<Result<{ readonly status: IndexStatus }>> {
+    const { id, isReady, blocked } = fieldIndex;
     const found = await this.#get(progressKey(id), notBefore(seen));
     if (!found.ok) return found;
     const { entries, skipped, after } = progressOf(found.row);
-    const state = isDropped ? "dropping" : isReady ? "ready" : "building";
+    const state = isDropped ? "dropping" : isReady ? "ready" : blocked ? "blocked" : "building";
     // After a drop, which may have happened since `seen`, `after` is a hidden key.
     const builtThrough = after === null || isHidden(after) ? undefined : after;
     const build = state === "building" && { builtThrough, paused: this.#options.shortage() };
-    return { ok: true, status: { prefix, fields, flat, state, entries, skipped, ...build } };
+    const status = { ...definitionOf(fieldIndex), state, entries, skipped, ...build } as const;
+    return { ok: true, status: state === "blocked" ? { ...status, blocked } : status };
   }
 
   async #get(key: string, options: ReadOptions) {

@@ -6,9 +6,10 @@ import { operation, ownCommand } from "../../api/operations/command.ts";
 import { booleanField, durationField } from "../../api/operations/common-fields.ts";
 import { jobIdField } from "../../api/operations/job-fields.ts";
 import type { HttpOperation } from "../../api/operations/operation.ts";
+import { revisionField } from "../../api/operations/read-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import { concurrencyMax } from "../../state/jobs/job-gate.ts";
-import { partlyApplied } from "../../store/failure.ts";
+import { badRequest, notApplied, partlyApplied } from "../../store/failure.ts";
 import {
   countField,
   documented,
@@ -37,6 +38,11 @@ const changing = (name: string, help: string, done: string) => ({
   reply: (answer: { revision: number }) => reply(`${done}, revision ${answer.revision}`, answer),
 });
 
+const jobRevision = optionalField(
+  revisionField,
+  "Does nothing unless the job still has this `revision`. If the job has a `uniqueId`, pass that as `id`.",
+);
+
 export const cancelJobOperation = operation({
   id: "cancelJob",
   summary: "Deletes a job that is due, delayed or failed, and frees its id",
@@ -44,6 +50,7 @@ export const cancelJobOperation = operation({
   path: ofQueue,
   query: {
     id: jobIdField,
+    revision: jobRevision,
     running: optionalField(booleanField, "Also cancels a job that a worker has."),
     finished: optionalField(
       booleanField,
@@ -55,7 +62,7 @@ export const cancelJobOperation = operation({
     ),
   },
   answer: writtenKind(
-    "`cancelled` is false if the id is unknown, or if the job needs `running` or `finished`.",
+    "`cancelled` is false if the id is unknown, if the job has another `revision`, or if it needs `running` or `finished`.",
     namedObject("CancelledJob", {
       cancelled: v.boolean(),
       revision: natural,
@@ -106,6 +113,7 @@ export const retryJobsOperation = operation({
     component: "Retry",
     fields: {
       id: optionalField(jobIdField, "Retries only this job."),
+      revision: jobRevision,
       before: optionalField(
         natural,
         "From the last response. A job that fails again is then not retried twice.",
@@ -117,8 +125,11 @@ export const retryJobsOperation = operation({
     "The number of jobs that were moved.",
     namedObject("RetriedJobs", { retried: natural, more: v.boolean(), before: natural }),
   ),
-  run: (_, { queue, id, before }, call) =>
-    retryJobs(accessTo(queue, call), { id, beforeMs: before }, call.once),
+  async run(_, { queue, id, revision, before }, call) {
+    if (revision !== undefined && id === undefined)
+      return notApplied(badRequest("`revision` needs the `id` of its job"));
+    return retryJobs(accessTo(queue, call), { id, revision, beforeMs: before }, call.once);
+  },
 });
 
 /** The command sends as many requests as the failed jobs need. */

@@ -70,7 +70,7 @@ export const takenJob = v.object({
   ),
   clearedLeases: optionalField(
     natural,
-    "The number of lost leases that its steps have cleared. Missing if there is none.",
+    "A stored step resets `lostLeases` to 0. This is the number of leases that the job had lost before such resets. Missing if the number is 0.",
   ),
   ...valueProperties,
   contentType: v.optional(v.string()),

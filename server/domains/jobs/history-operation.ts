@@ -45,7 +45,12 @@ export const keepJobHistory = operation({
     const allowed = await store.list({ prefix, limit: 1, keysOnly: true, earlyEnd: "anywhere" });
     if (!allowed.ok) return notApplied(allowed);
     const { replica } = node.jobs;
-    const found = await replica.list({ prefix: "\0job-", end: afterKey(migrationKey), ...local });
+    const found = await replica.list({
+      prefix: "\0",
+      start: jobHistoryKey,
+      end: afterKey(migrationKey),
+      ...local,
+    });
     if (!found.ok) return notApplied(found);
     const rowOf = (key: string) => found.rows.find((row) => row.key === key);
     if (rowOf(migrationKey) === undefined) return { ok: true, isKept: false };

@@ -21,7 +21,13 @@ import {
 import { isHalted } from "../../state/jobs/halted-parents.ts";
 import { limitKey, pausedKey, usedKey, type RateLimit } from "../../state/jobs/job-gate.ts";
 import { jobStateIn } from "../../state/jobs/job-state.ts";
-import { notApplied, partlyApplied, type Failure, type Result } from "../../store/failure.ts";
+import {
+  conflict,
+  notApplied,
+  partlyApplied,
+  type Failure,
+  type Result,
+} from "../../store/failure.ts";
 import { recentClocks } from "../../store/job-surroundings.ts";
 import type { JobWrite } from "../../store/jobs.ts";
 import { cancelChildren, cancelHalted, openChildren } from "./child-cancelling.ts";
@@ -29,7 +35,7 @@ import { infoOf, stateInQueue, type JobInfo } from "./job-info.ts";
 import type { StoredJob } from "./job-lookup.ts";
 import { cancellationOf, forgettingOf, hasToken, remove, withdrawalOf } from "./job-moves.ts";
 import { keyedMoveOf, type KeyedJob } from "./keyed-moves.ts";
-import { findFailedJob, findJobsToCancel } from "./named-jobs.ts";
+import { findExactJob, findFailedJob, findJobsToCancel } from "./named-jobs.ts";
 import type { QueueAccess } from "./queue-access.ts";
 import { local } from "./queue-lanes.ts";
 
@@ -67,8 +73,25 @@ function unheld(
     : job;
 }
 
+/** Without a revision, every job passes. */
+const hasRevision = ({ state }: StoredJob, revision: number | undefined): boolean =>
+  revision === undefined || state.revision === revision;
+
+/** Repeats the check of `hasRevision` in the transaction, because the job may change after its lookup. */
+function ifRevision(
+  part: TransactionCommand,
+  { state: { key } }: StoredJob,
+  revision: number | undefined,
+): TransactionCommand {
+  if (revision === undefined) return part;
+  const condition = { kind: "revision", key, revision, not: false } as const;
+  return { ...part, conditions: [...part.conditions, condition] };
+}
+
 interface Cancelling {
   readonly id: string;
+  /** Cancels only one job, and only if it has this revision. */
+  readonly revision?: number | undefined;
   /** Also cancels a job that a worker has. */
   readonly running?: boolean | undefined;
   /** Also deletes the record and the result of a job that has ended. */
@@ -126,30 +149,44 @@ async function cancelHaltedJobs(access: QueueAccess, id: string): Promise<Failur
   return null;
 }
 
+async function candidatesOf(
+  access: QueueAccess,
+  { id, revision }: Cancelling,
+): Promise<StoredJob[] | Failure> {
+  if (revision === undefined) return findJobsToCancel(access, id);
+  const found = await findExactJob(access, id);
+  if (!found.ok) return found;
+  return found.job === null ? [] : [found.job];
+}
+
 export async function cancelJob(
   access: QueueAccess,
   asked: Cancelling,
   once: JobWrite,
 ): Written<{ readonly cancelled: boolean; readonly jobs?: CancelledJob[] }> {
-  const jobs = await findJobsToCancel(access, asked.id);
+  const { revision } = asked;
+  const jobs = await candidatesOf(access, asked);
   if ("ok" in jobs) return notApplied(jobs);
   const clocks = await recentClocks(access.store, access.node);
   if ("ok" in clocks) return clocks;
   const { queue } = access;
   // A job that moves meanwhile was taken, so it is not cancelled.
-  const chosen = jobs.filter((job) =>
-    job.place === "done"
-      ? asked.finished === true
-      : asked.running === true || unheld(job, clocks) !== null,
-  );
+  const chosen = jobs
+    .filter((job) => hasRevision(job, revision))
+    .filter((job) =>
+      job.place === "done"
+        ? asked.finished === true
+        : asked.running === true || unheld(job, clocks) !== null,
+    );
   const withChildren = asked.children !== false && access.node.replica.hasJobRecords;
   const rights = withChildren ? await beforeParents(access, chosen) : [];
   if ("ok" in rights) return rights;
-  const parts = chosen.map((job) => {
+  const partOf = (job: StoredJob): TransactionCommand => {
     if (job.place === "done") return forgettingOf(job);
     if (asked.running === true) return cancellationOf(queue, job.token);
     return withdrawalOf(job.place === "failed" ? failedQueue(queue) : queue, job.token);
-  });
+  };
+  const parts = chosen.map((job) => ifRevision(partOf(job), job, revision));
   const named = chosen.flatMap((job) => {
     const { uniqueId, state } = infoOf(job, asked.id, clocks);
     return uniqueId ? { uniqueId, state } : [];
@@ -161,11 +198,15 @@ export async function cancelJob(
   const sent = withChildren ? parts.map((part) => halting(part, queue, clocks.wallMs)) : parts;
   const done = await runAll(access, [...sent, ...rights], once);
   if (!done.ok) return done;
-  const mayBeHalted = withChildren && (asked.running === true || chosen.some(hasSteps));
+  // A halt changes the revision, so a retry does not choose the job that its first try has halted.
+  const mayBeHalted = withChildren && (asked.running === true || jobs.some(hasSteps));
   const failure = mayBeHalted ? await cancelHaltedJobs(access, asked.id) : null;
   if (failure !== null) return partlyApplied(failure, unfinishedText);
   const deletes = done.results.filter((each) => each.op === "delete");
   const cancelled = deletes.some(({ deleted }) => deleted > 0);
+  // The children of a failed job go first, so that a crash leaves no orphans.
+  if (!cancelled && rights.length > 0 && chosen.some(({ place }) => place === "failed"))
+    return partlyApplied(conflict("the job was retried or deleted meanwhile"), unfinishedText);
   // If a worker has taken a job of a group meanwhile, the other jobs are cancelled without it.
   const hasAll = asked.running === true || deletes.every(({ deleted }) => deleted > 0);
   // A retry gets the result of its first try, which has cancelled other jobs than this lookup has found.
@@ -193,6 +234,8 @@ function retryOf({ node, queue }: QueueAccess, token: string, job: KeyedJob): Tr
 interface Retrying {
   /** Without an id, the oldest failed jobs are retried. */
   readonly id: string | undefined;
+  /** Retries the job with `id` only if it has this revision. */
+  readonly revision?: number | undefined;
   /** Only jobs that have failed until this log time are retried, so that a job that fails again is not. Default: now. */
   readonly beforeMs: number | undefined;
 }
@@ -200,7 +243,7 @@ interface Retrying {
 /** Retries as many jobs as fit into one transaction. If `more` is true, another call may find further jobs. */
 export async function retryJobs(
   access: QueueAccess,
-  { id, beforeMs }: Retrying,
+  { id, revision, beforeMs }: Retrying,
   once: JobWrite,
 ): Written<{ readonly retried: number; readonly more: boolean; readonly before: number }> {
   const clocks = await recentClocks(access.store, access.node);
@@ -208,7 +251,7 @@ export async function retryJobs(
   const moves =
     id === undefined
       ? await oldestRetries(access, clocks, beforeMs)
-      : await retryById(access, id, clocks);
+      : await retryById(access, { id, revision }, clocks);
   if ("ok" in moves) return notApplied(moves);
   const done = await runAll(access, moves.parts, once);
   if (!done.ok) return done;
@@ -221,13 +264,18 @@ export async function retryJobs(
 
 type Retries = { readonly parts: TransactionCommand[]; readonly beforeMs: number } | Failure;
 
-async function retryById(access: QueueAccess, id: string, clocks: JobClocks): Promise<Retries> {
-  const found = await findFailedJob(access, id);
+async function retryById(
+  access: QueueAccess,
+  { id, revision }: Pick<Cancelling, "id" | "revision">,
+  clocks: JobClocks,
+): Promise<Retries> {
+  const found = await (revision === undefined ? findFailedJob : findExactJob)(access, id);
   if (!found.ok) return found;
   const job = unheld(found.job, clocks);
-  if (job?.place !== "failed") return { parts: [], beforeMs: clocks.logMs };
-  const parts = [retryOf(access, job.token, { state: job.state, found: job.value, clocks })];
-  return { parts, beforeMs: clocks.logMs };
+  if (job?.place !== "failed" || !hasRevision(job, revision))
+    return { parts: [], beforeMs: clocks.logMs };
+  const part = retryOf(access, job.token, { state: job.state, found: job.value, clocks });
+  return { parts: [ifRevision(part, job, revision)], beforeMs: clocks.logMs };
 }
 
 async function oldestRetries(

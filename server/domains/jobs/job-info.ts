@@ -12,7 +12,7 @@ import {
   type JobState,
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
-import { jobStateIn, keptMsOf, scheduleIn } from "../../state/jobs/job-state.ts";
+import { isWithheld, jobStateIn, keptMsOf, scheduleIn } from "../../state/jobs/job-state.ts";
 import { reusedIdIn } from "../../state/jobs/reused-ids.ts";
 import {
   documented,
@@ -38,6 +38,7 @@ export const jobInfo = namedObject("JobInfo", {
     "Set if the job has `idUntil`. As `id` of a request, it names only this job.",
   ),
   state: v.picklist([...listedStates, "finished"]),
+  revision: documented(natural, "The revision of the last change of the job's state or value."),
   attempts: documented(natural, "The number of times that the job was taken."),
   priority: v.number(),
   dueInMs: optionalField(
@@ -56,7 +57,7 @@ export const jobInfo = namedObject("JobInfo", {
   ),
   holdsUp: optionalField(
     natural,
-    "In a listing: the number of jobs that wait because the group of this job is at its `groupMax`.",
+    "The number of jobs that wait because the group of this job is at its `groupMax`.",
   ),
   hasSteps: optionalField(v.boolean(), "Set if the job has stored a step, and has not finished."),
   waitsFor: optionalField(
@@ -64,6 +65,10 @@ export const jobInfo = namedObject("JobInfo", {
     "Set if the job is suspended: the names of its waiting steps. Without a deadline, it has no `dueInMs`.",
   ),
   waitingSinceMs: optionalField(natural, "The wall time at which the job was suspended."),
+  parent: optionalField(
+    v.object({ queue: v.string(), id: v.optional(v.string()), uniqueId: v.optional(v.string()) }),
+    "Not in a listing: the job that has added this job as a child. It has no `id` if it has finished, was cancelled, or cannot be read. A child that has failed has no parent.",
+  ),
   ...contentProperties,
   keepsResult: optionalField(
     v.boolean(),
@@ -79,6 +84,12 @@ export const jobInfo = namedObject("JobInfo", {
 export type JobInfo = ValueOf<typeof jobInfo>;
 
 const leaseEnded = "the lease has ended, because the worker has died, hung or lost its connection";
+
+const withheld = {
+  error:
+    "the job waits for a worker of 2.0 or later, because an older worker would misread its steps; upgrade the workers",
+  errorDetail: undefined,
+};
 
 /** The stored error is from an earlier attempt if the lease of the last attempt has ended. */
 export const reasonIn = ({ error, errorDetail }: JobState, hasLeaseEnded: boolean) =>
@@ -108,6 +119,7 @@ export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): Job
     id: state.id ?? idInKeys,
     uniqueId: state.id && (reusedIdIn(job.state.key) ?? undefined),
     state: "finished",
+    revision: job.state.revision,
     attempts: state.attempt,
     priority: 0,
     ...reasonIn(state, false),
@@ -132,7 +144,7 @@ export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): Job
       waitsInGroup: isInJobGroupLane(parts.lane) || undefined,
       waitsFor: suspension && [...suspension.waitsFor],
       waitingSinceMs: suspension?.sinceMs,
-      ...reasonIn(state, hasLeaseEnded),
+      ...(isWithheld(job.state.value) ? withheld : reasonIn(state, hasLeaseEnded)),
     };
     const isEndless = suspension !== undefined && parts.dueMs === neverMs;
     return { ...common, ...shown, priority, dueInMs: isEndless ? undefined : dueInMs };

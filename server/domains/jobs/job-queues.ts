@@ -66,13 +66,8 @@ import { readKeyedMove, timeBeforeAll } from "./keyed-moves.ts";
 import type { QueueAccess } from "./queue-access.ts";
 import { addOccurrence } from "./schedules.ts";
 
-/** Operators see the error in the lists of jobs. */
-const forNewerWorker: JobMove = {
-  kind: "untried",
-  ms: 2_000,
-  error:
-    "the job waits for a worker of 2.0 or later, because an older worker would misread its steps; upgrade the workers",
-};
+/** The time for which no worker gets a job that was withheld from a worker of 1.4.0. */
+const withheldMs = 2_000;
 
 interface LateCall {
   readonly name: string;
@@ -116,7 +111,7 @@ export class JobQueues {
           ? addOccurrence({ store, node, queue }, token)
           : this.#failOrPostpone(queue, token),
       withhold: (queue, { token, isSuspect }) =>
-        this.move(queue, token, { ...forNewerWorker, isSuspect }, {}),
+        this.move(queue, token, { kind: "withhold", ms: withheldMs, isSuspect }, {}),
     });
   }
 

@@ -3,8 +3,13 @@
 import * as v from "valibot";
 import { jsonKind } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
-import { heldAtMost, lengthField, timeParameter } from "../../api/operations/common-fields.ts";
-import { jobIdField } from "../../api/operations/job-fields.ts";
+import {
+  booleanField,
+  heldAtMost,
+  lengthField,
+  timeParameter,
+} from "../../api/operations/common-fields.ts";
+import { jobGroupField, jobIdField } from "../../api/operations/job-fields.ts";
 import type { HttpOperation } from "../../api/operations/operation.ts";
 import { documented, namedObject, natural, optionalField } from "../../store/field.ts";
 import { renderTime } from "../../store/format/time-text.ts";
@@ -12,10 +17,11 @@ import { clocksOf } from "../../store/job-surroundings.ts";
 import { cursorField, nextCursor, ofQueue } from "./fields.ts";
 import { infoOf, jobInfo, listedStates } from "./job-info.ts";
 import { awaitJobEnd } from "./job-lookup.ts";
+import { parentOf } from "./job-parent.ts";
 import { factsReply, limitText } from "./job-text.ts";
 import { findNewestJob } from "./named-jobs.ts";
 import { accessTo } from "./queue-access.ts";
-import { listJobs, statusOf } from "./queue-survey.ts";
+import { heldUpBy, listJobs, statusOf } from "./queue-survey.ts";
 
 export const listedJobsMax = 1_000;
 
@@ -42,7 +48,12 @@ export const getJob = operation({
     const access = accessTo(queue, call);
     const found = await awaitJobEnd(access, await findNewestJob(access, id), waiting);
     if (!found.ok) return found;
-    return { ok: true, job: found.job && infoOf(found.job, id, clocksOf(call.node.jobs)) };
+    if (found.job === null) return { ok: true, job: null };
+    const job = infoOf(found.job, id, clocksOf(call.node.jobs));
+    const holdsUp = await heldUpBy(access, found.job);
+    if (typeof holdsUp !== "number") return holdsUp;
+    const parent = await parentOf(access, found.job);
+    return { ok: true, job: { ...job, holdsUp: holdsUp || undefined, parent } };
   },
 });
 
@@ -57,6 +68,8 @@ export const listJobsOperation = operation({
     state: stateField,
     limit: documented(v.optional(lengthField(listedJobsMax), 100), "Maximum number of jobs."),
     after: cursorField,
+    group: optionalField(jobGroupField, "Lists only the jobs of this group."),
+    holdsUp: optionalField(booleanField, "With `true`, lists only the jobs that have `holdsUp`."),
   },
   answer: jsonKind(
     "One page.",

@@ -75,6 +75,10 @@ export async function findFailedJob(access: QueueAccess, id: string): Promise<Fo
   return (await newestBelow(access, [failedPrefix(access.queue, id)])) ?? plain;
 }
 
+/** The one job with this unique id, or the job without `idUntil` that has this id. */
+export const findExactJob = (access: QueueAccess, id: string): Promise<FoundJob> =>
+  findJob(access, idInKeys(id));
+
 /** The jobs with the id that wait or run. Without such jobs, the newest failed job and the finished jobs. */
 export async function findJobsToCancel(
   access: QueueAccess,

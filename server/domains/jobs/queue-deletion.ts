@@ -1,6 +1,7 @@
 /** Deletes a queue with its failed jobs. Each request is one transaction, and names the key after which the next one continues. */
 
 import * as v from "valibot";
+import { progressPrefix, progressType } from "../../../client/wire/job-progress.ts";
 import { writtenKind } from "../../api/operations/answer-kinds.ts";
 import { operation, ownCommand } from "../../api/operations/command.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
@@ -53,6 +54,10 @@ const partsOf = (name: string): Part[] =>
         prefix: receipts,
         keysOf: ({ key, contentType }) =>
           contentType === receiptType && !key.includes("/", receipts.length) ? [key] : [],
+      },
+      {
+        prefix: progressPrefix(queue),
+        keysOf: ({ key, contentType }) => (contentType === progressType ? [key] : []),
       },
     ];
   });

@@ -15,11 +15,13 @@ import {
   tokenOfDueKey,
   valueKeyOfJob,
   type JobClocks,
+  type JobState,
 } from "../../state/commands/job-rows.ts";
 import { prefixRange, type KeyRange } from "../../state/commands/key-range.ts";
 import { valueBytesMax } from "../../state/commands/row.ts";
 import type { RateLimit } from "../../state/jobs/job-gate.ts";
 import { jobGroupIn, jobGroupKeyOf, laneOfJobGroup } from "../../state/jobs/job-groups.ts";
+import { isJobState } from "../../state/jobs/job-migration.ts";
 import { jobStateIn } from "../../state/jobs/job-state.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import { clocksOf, type JobSurroundings } from "../../store/job-surroundings.ts";
@@ -27,6 +29,7 @@ import type { JobCountAnswer } from "../../store/jobs.ts";
 import type { ReadOptions } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";
 import { infoOf, stateInQueue, type JobInfo, type ListedState } from "./job-info.ts";
+import type { StoredJob } from "./job-lookup.ts";
 import type { QueueAccess } from "./queue-access.ts";
 import {
   compareLanes,
@@ -55,6 +58,9 @@ interface CountAccess {
   readonly queue: string;
 }
 
+/** A program may have put other keys among the jobs. */
+const ofJobs = { onlyJobs: true, ...local };
+
 interface Survey extends QueueLanes {
   readonly clocks: JobClocks;
 }
@@ -82,7 +88,7 @@ async function countsIn(
   { lanes, hasJobGroups, clocks }: Survey,
 ): Promise<Failure | (Exclude<JobCountAnswer, Failure> & { readonly inJobGroups: number })> {
   const waiting = hasJobGroups
-    ? await store.count({ prefix: dueKey(queue, jobGroupLanes), ...local })
+    ? await store.count({ prefix: dueKey(queue, jobGroupLanes), ...ofJobs })
     : null;
   if (waiting?.ok === false) return waiting;
   const inJobGroups = waiting?.count ?? 0;
@@ -90,7 +96,7 @@ async function countsIn(
   for (const lane of lanes) {
     const ranges = rangesOfLane(queue, lane, clocks);
     for (const part of ["due", "later"] as const) {
-      const counted = await store.count({ prefix: duePrefix(queue), ...ranges[part], ...local });
+      const counted = await store.count({ prefix: duePrefix(queue), ...ranges[part], ...ofJobs });
       if (!counted.ok) return counted;
       counts[part] += counted.count;
       counts.revision = counted.revision;
@@ -136,7 +142,7 @@ async function countTaken(access: CountAccess, survey: Survey): Promise<number |
   let count = 0;
   for (const lane of survey.lanes.filter((each) => !isWallLane(each))) {
     const { later } = rangesOfLane(queue, prefix + lane, survey.clocks);
-    const counted = await store.count({ prefix: duePrefix(queue), ...later, ...local });
+    const counted = await store.count({ prefix: duePrefix(queue), ...later, ...ofJobs });
     if (!counted.ok) return counted;
     count += counted.count;
   }
@@ -161,6 +167,7 @@ async function countTakenKeys(
   return count;
 }
 
+/** It ignores the jobs that wait in groups, so that a group that is held up does not look like a lack of workers. */
 async function oldestDueMsOf(
   { store, queue }: CountAccess,
   { lanes, hasSchedules, clocks }: Survey,
@@ -168,12 +175,16 @@ async function oldestDueMsOf(
   let oldestMs = 0;
   for (const lane of hasSchedules ? [...lanes, scheduleLane] : lanes) {
     const { due } = rangesOfLane(queue, lane, clocks);
-    const listed = await store.list({ ...due, limit: 1, ...local });
-    if (!listed.ok) return listed;
-    const [row] = listed.rows;
-    const parts = row && partsOfToken(tokenOfDueKey(queue, row.key));
-    if (!row || !parts) continue;
-    oldestMs = Math.max(oldestMs, -dueInMsOf(parts, clocks));
+    // The first row is a job, unless a program has put other keys before it.
+    for (const limit of [1, pageRowsMax]) {
+      const listed = await store.list({ ...due, limit, ...local });
+      if (!listed.ok) return listed;
+      const [parts] = listed.rows.flatMap(
+        ({ key, value }) => (isJobState(value) && partsOfToken(tokenOfDueKey(queue, key))) || [],
+      );
+      if (parts) oldestMs = Math.max(oldestMs, -dueInMsOf(parts, clocks));
+      if (parts || !listed.more) break;
+    }
   }
   return oldestMs;
 }
@@ -185,6 +196,9 @@ interface ListedJobs {
   /** The token of the last row that the page before has looked at. */
   readonly after: string | undefined;
   readonly limit: number;
+  readonly group?: string | undefined;
+  /** Only the jobs that hold up their group. */
+  readonly holdsUp?: boolean | undefined;
 }
 
 /** A page looks at this number of rows of a lane. Delayed and taken jobs lie among each other. */
@@ -195,7 +209,7 @@ const spareRows = 16;
 function rangesToList(
   queue: string,
   { lanes, hasJobGroups, clocks }: Survey,
-  { state, after, lanePrefix }: ListedJobs & { readonly lanePrefix: string },
+  { state, after, group, holdsUp, lanePrefix }: ListedJobs & { readonly lanePrefix: string },
 ): (KeyRange & { readonly after: string | null })[] {
   const from = partsOfToken(after ?? "")?.lane;
   const hasDue = state === "due" || state === "failed";
@@ -212,8 +226,9 @@ function rangesToList(
         end: state === "due" ? due.end : later.end,
       };
     });
-  if (hasJobGroups && hasDue)
-    ranges.push({ lane: jobGroupLanes, ...prefixRange(dueKey(queue, jobGroupLanes)) });
+  const waiting = group === undefined ? jobGroupLanes : laneOfJobGroup(group);
+  if (hasJobGroups && hasDue && holdsUp !== true)
+    ranges.push({ lane: jobGroupLanes, ...prefixRange(dueKey(queue, waiting)) });
   const own = from !== undefined && isInJobGroupLane(from) ? jobGroupLanes : from;
   return ranges.map(({ lane, ...range }) => ({
     ...range,
@@ -221,40 +236,42 @@ function rangesToList(
   }));
 }
 
-/** Adds `holdsUp` to the jobs whose groups are at their limit. It counts each group once. */
-async function withHeldUp(
-  { store, node, queue }: QueueAccess,
-  jobs: readonly JobInfo[],
-): Promise<JobInfo[] | Failure> {
+/** The group in which a job takes a place. A job that waits there takes none, nor does a job that is apart (`state/jobs/job-groups.ts`). */
+const countingGroupOf = (lane: string, { group, suspension }: JobState): string | undefined =>
+  isInJobGroupLane(lane) || (isWallLane(lane) && suspension?.isApart) ? undefined : group;
+
+/** Returns a function that tells the number of jobs that wait because a group is at its limit. It counts each group once. */
+function heldUpCounter({ store, node, queue }: QueueAccess) {
   const counts = new Map<string, number>();
-  const counted = jobs.filter(({ state, waitsInGroup }) => state !== "failed" && !waitsInGroup);
-  for (const group of new Set(counted.flatMap((job) => job.group ?? []))) {
+  return async (group: string): Promise<number | Failure> => {
+    const known = counts.get(group);
+    if (known !== undefined) return known;
     const lane = laneOfJobGroup(group);
-    const stored = await node.replica.get(jobGroupKeyOf(queue, lane), local);
+    const read = inLoop(counts.size);
+    const stored = await node.replica.get(jobGroupKeyOf(queue, lane), read);
     if (!stored.ok) return stored;
     // While a released job has not moved, its group waits only for a worker.
-    if (jobGroupIn(stored.row).front !== undefined) continue;
-    const waiting = await store.count({ prefix: dueKey(queue, lane), ...inLoop(counts.size) });
-    if (!waiting.ok) return waiting;
-    counts.set(group, waiting.count);
-  }
-  return jobs.map((job) => {
-    const holdsUp = job.waitsInGroup ? 0 : counts.get(job.group ?? "");
-    return holdsUp ? { ...job, holdsUp } : job;
-  });
+    const isAtLimit = jobGroupIn(stored.row).front === undefined;
+    const waiting = isAtLimit
+      ? await store.count({ prefix: dueKey(queue, lane), ...ofJobs })
+      : null;
+    if (waiting?.ok === false) return waiting;
+    counts.set(group, waiting?.count ?? 0);
+    return waiting?.count ?? 0;
+  };
+}
+
+/** The number of jobs that wait because the group of this job is at its limit. */
+export async function heldUpBy(access: QueueAccess, job: StoredJob): Promise<number | Failure> {
+  const parts = job.place === "queue" ? partsOfToken(job.token) : null;
+  const group = parts ? countingGroupOf(parts.lane, jobStateIn(job.state.value)) : undefined;
+  return group === undefined ? 0 : heldUpCounter(access)(group);
 }
 
 type JobPage = Result<{ readonly jobs: JobInfo[]; readonly next: string | null }>;
 
 /** One page, the highest priority first. `next` is null after the last page. */
 export async function listJobs(access: QueueAccess, asked: ListedJobs): Promise<JobPage> {
-  const page = await pageOf(access, asked);
-  if (!page.ok) return page;
-  const jobs = await withHeldUp(access, page.jobs);
-  return "ok" in jobs ? jobs : { ...page, jobs };
-}
-
-async function pageOf(access: QueueAccess, asked: ListedJobs): Promise<JobPage> {
   const [{ store }, { state, limit }] = [access, asked];
   const queue = state === "failed" ? failedQueue(access.queue) : access.queue;
   const survey = await surveyOf({ ...access, queue });
@@ -264,7 +281,9 @@ async function pageOf(access: QueueAccess, asked: ListedJobs): Promise<JobPage> 
   let bytes = 0;
   const lanePrefix = state === "taken" ? await takenLanePrefix(access.node.replica) : "";
   if (typeof lanePrefix !== "string") return lanePrefix;
-  const isMixed = state === "delayed" || (state === "taken" && lanePrefix === "");
+  const isFiltered = asked.group !== undefined || asked.holdsUp === true;
+  const isMixed = isFiltered || state === "delayed" || (state === "taken" && lanePrefix === "");
+  const countHeldUp = heldUpCounter(access);
   // A program may have put other keys among the jobs.
   const rowsMax = isMixed ? pageRowsMax : Math.min(pageRowsMax, limit + spareRows);
   for (const range of rangesToList(queue, survey, { ...asked, lanePrefix })) {
@@ -276,13 +295,19 @@ async function pageOf(access: QueueAccess, asked: ListedJobs): Promise<JobPage> 
       const parts = partsOfToken(token);
       if (parts === null) continue;
       next = token;
-      const own = stateInQueue(jobStateIn(row.value), dueInMsOf(parts, clocks));
-      if (state !== "failed" && own !== state) continue;
+      const stored = jobStateIn(row.value);
+      if (state !== "failed" && stateInQueue(stored, dueInMsOf(parts, clocks)) !== state) continue;
+      if (asked.group !== undefined && stored.group !== asked.group) continue;
+      const group = state === "failed" ? undefined : countingGroupOf(parts.lane, stored);
+      const holdsUp = group === undefined ? 0 : await countHeldUp(group);
+      if (typeof holdsUp !== "number") return holdsUp;
+      if (asked.holdsUp === true && holdsUp === 0) continue;
       const value = await store.get(valueKeyOfJob(queue, token), inLoop(jobs.length));
       if (!value.ok) return value;
       if (value.row === null) continue;
       const place = state === "failed" ? state : "queue";
-      jobs.push(infoOf({ place, token, state: row, value: value.row }, parts.id, clocks));
+      const job = infoOf({ place, token, state: row, value: value.row }, parts.id, clocks);
+      jobs.push(holdsUp === 0 ? job : { ...job, holdsUp });
       bytes += value.row.value.byteLength;
       if (jobs.length === limit || bytes >= valueBytesMax) return { ok: true, jobs, next };
     }

@@ -33,13 +33,14 @@ import {
   type ValuesOf,
 } from "../../store/field.ts";
 import { parseJson } from "../../store/format/json-fields.ts";
+import { unsupportedContent } from "../../api/stored-content.ts";
 import { valueJson, type JsonRow } from "../../store/format/json-row.ts";
 import { queryOf, unsendableKey } from "../../store/format/key-path.ts";
 import type { ReplyForms } from "../../store/format/reply-forms.ts";
 import type { AtomicOperation } from "../../store/options.ts";
 import { requestedTtl, touchTtlField } from "./deadline-fields.ts";
 import { definedIn, integerField, writtenHeaders } from "./fields.ts";
-import { ofOneKey, unsupportedContent } from "./key.ts";
+import { ofOneKey } from "./key.ts";
 import { deletedByDate, isDeletedByDate } from "./passed-date.ts";
 import { keyCommand, keyNotFound, type KeyCommandTexts } from "./words.ts";
 import { rowMetadataIn, type RowMetadata } from "../../store/format/row-header.ts";

@@ -26,10 +26,11 @@ import { queryReader } from "../../api/operations/input.ts";
 import type { Admitted, Answering } from "../../api/operations/operation.ts";
 import { readOptionsIn, recencyHeaders, revisionField } from "../../api/operations/read-fields.ts";
 import { byKey } from "../../api/operations/shard-concern.ts";
+import { contentTypeForm, unsupportedContent, valueHeaders } from "../../api/stored-content.ts";
 import { defaultLimits } from "../../limits.ts";
 import { dateOf } from "../../state/commands/dates.ts";
-import { contentTypeBytesMax, valueBytesMax, type Row } from "../../state/commands/row.ts";
-import { type Failure, badRequest, invalidValue } from "../../store/failure.ts";
+import { valueBytesMax, type Row } from "../../state/commands/row.ts";
+import { type Failure, badRequest } from "../../store/failure.ts";
 import { documented, namedObject, natural, optionalField } from "../../store/field.ts";
 import { dateText, deadlineOf } from "../../store/format/deadline.ts";
 import {
@@ -210,19 +211,6 @@ const putValues = queryReader(putQuery);
 const deleteValues = queryReader({});
 
 const contentTypeDefault = "application/octet-stream";
-/** Printable ASCII only, because a GET returns the type in a header. */
-const contentTypeForm = /^[ -~]+$/;
-
-/**
- * A value may be a web page that an attacker has stored. These headers make a browser show it without scripts
- * and without an origin, and keep pages of other sites from embedding it.
- */
-export const valueHeaders = {
-  "Content-Security-Policy": "default-src 'none'; sandbox",
-  "X-Content-Type-Options": "nosniff",
-  "Cross-Origin-Resource-Policy": "same-origin",
-  "Cache-Control": "no-cache",
-};
 
 function put({ head, target, body, port }: Admitted, key: string, query: string): Answering {
   const parsed = putValues(query);
@@ -446,35 +434,4 @@ export function deletedValueAnswer(row: Row, revision: number, head: RequestHead
 export function contentTypeOf(row: Pick<Row, "contentType">): string {
   const type = row.contentType;
   return type !== null && contentTypeForm.test(type) ? type : contentTypeDefault;
-}
-
-/**
- * Null if the body can be stored as it is. RFC 9110 §9.3.4: a server must not store a part of a value as the
- * whole. A content encoding is not stored, so a reader could not decode the value.
- */
-export function unsupportedContent(
-  { method, headers }: RequestHead,
-  contentType: string | null,
-): Failure | null {
-  if (contentType !== null) {
-    if (contentType.length > contentTypeBytesMax || !contentTypeForm.test(contentType)) {
-      const form = `1 to ${contentTypeBytesMax} printable ASCII characters`;
-      return invalidValue("content-type", contentType, form);
-    }
-  }
-  if (headers.has("content-range")) {
-    return badRequest(
-      `a ${method} cannot store a part of a value; send the whole value, without \`Content-Range\``,
-      "content-range",
-    );
-  }
-  const coding = headers.get("content-encoding");
-  if (coding === null || coding.toLowerCase() === "identity") return null;
-  return {
-    ok: false,
-    code: "unsupported_media_type",
-    detail:
-      "`Content-Encoding` is not stored; send the value without it, and describe it in Content-Type",
-    field: "content-encoding",
-  };
 }

@@ -136,7 +136,12 @@ export const delrangeCommand = keyCommand({
     ...onceField,
   },
   words: ["prefix"],
-  flags: { ...boundFlags, all: "Delete all keys of the keyspace", ...limitFlag, ...onceFlag },
+  flags: {
+    ...boundFlags,
+    all: "Delete all keys of the keyspace; streams and series stay",
+    ...limitFlag,
+    ...onceFlag,
+  },
   check({ prefix, start, end, all }) {
     const unclear = deletionProblem({ prefix, start, end, all }, { all: "--all" });
     if (unclear === null) return boundsProblem({ start, end });

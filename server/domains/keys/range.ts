@@ -16,7 +16,6 @@ import { shardOfRevision } from "../../../client/wire/shard-key.ts";
 import { answeredWith } from "../../api/operations/answer-kinds.ts";
 import { operation } from "../../api/operations/command.ts";
 import { booleanField, lengthField } from "../../api/operations/common-fields.ts";
-import { isOfEarlierCommand } from "../../api/operations/earlier-command.ts";
 import { pageBytesIn } from "../../api/operations/listing-fields.ts";
 import type { Arrived } from "../../api/operations/operation.ts";
 import { allField, unclearDeletion } from "../../api/operations/whole-deletion.ts";
@@ -113,12 +112,16 @@ export const listRange = operation({
     selectedRows(mergedRows(shards, call, values.revisions), values, call),
 });
 
-/** A page of `kv export` of 1.4.0 has the jobs, or fails. A plain `kv list` of that version sends the same request. */
+/**
+ * `kv export` of 1.4.0 only lists keys, so it would lack the jobs without an error. Its pages have the jobs, as they had in 1.4.0, or fail.
+ * The requests of that version have neither `Accept` nor `User-Agent`, also behind a proxy. Its other plain lists are the same request.
+ */
 function withJobsIfExport(values: ValuesOf<typeof listQuery>, { head }: Arrived): typeof values {
   const { limit, start, end, keys, reverse, delimiter, jobs } = values;
   const isPlain =
     limit === 1_000 && (start ?? end ?? keys ?? reverse ?? delimiter ?? jobs) === undefined;
-  const isExport = isPlain && isOfEarlierCommand(head.headers) && pageBytesIn(head) === undefined;
+  const isOfEarlierClient = !head.headers.has("accept") && !head.headers.has("user-agent");
+  const isExport = isPlain && isOfEarlierClient && pageBytesIn(head) === undefined;
   return isExport ? { ...values, jobs: true } : values;
 }
 

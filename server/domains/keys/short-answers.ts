@@ -4,8 +4,9 @@
  */
 
 import { Buffer } from "node:buffer";
+import { valueHeaders } from "../../api/stored-content.ts";
 import type { Row } from "../../state/commands/row.ts";
-import { contentTypeOf, valueHeaders } from "./key.ts";
+import { contentTypeOf } from "./key.ts";
 
 const valueBytesMax = 4 << 10;
 

@@ -9,6 +9,8 @@ import type {
   RequestedTransaction,
 } from "../../api/operations/requested-transaction.ts";
 import { AssertionError, unreachable } from "../../base/assert.ts";
+import { streamOperationJson } from "../../store/format/stream-json.ts";
+import { listConditionJson } from "../../store/format/list-condition.ts";
 import { afterEveryKey } from "../../state/commands/key-range.ts";
 import type { TransactionCondition } from "../../state/commands/transaction.ts";
 
@@ -33,6 +35,8 @@ function conditionJson(condition: TransactionCondition): object {
       return { key, [kind]: condition.revision, not };
     case "value":
       return { key, valueBase64: inBase64(condition.value), not };
+    case "unchanged":
+      return listConditionJson(condition);
     case "holder": {
       const slash = key.indexOf("/");
       return { [key.slice(0, slash)]: key.slice(slash + 1), token: condition.token, not };
@@ -85,6 +89,8 @@ export function operationJson(operation: RequestedOperation): object {
       const contentType = result.contentType ?? undefined;
       return { op, queue, token, resultBase64: inBase64(result.value), contentType };
     }
+    case "stream":
+      return streamOperationJson(operation);
     case "putStep":
       return { op, queue: operation.queue, token: operation.token, ...operation.step };
     case "append":

@@ -49,6 +49,18 @@ const range = {
 
 const optionalEach = (fields: v.ObjectEntries) => v.partial(v.object(fields)).entries;
 
+const ofNewStream = {
+  stream: documented(v.string(), "The name of the stream."),
+  contentType: contentTypeField,
+  ttl: documented(durationField, "A new stream ends after this time without reads and writes."),
+  expiresAt: dateField,
+  keep: documented(durationField, "A new stream keeps each message for this time."),
+};
+const ofStreamEnd = {
+  close: v.boolean(),
+  offset: documented(v.string(), "For an import: the last offset after this operation."),
+};
+
 const stepsByOp = {
   put: {
     ...key,
@@ -84,6 +96,22 @@ const stepsByOp = {
     ...textOrBase64("result"),
     contentType: contentTypeField,
   },
+  createStream: {
+    ...ofNewStream,
+    ...ofStreamEnd,
+    owner: documented(v.string(), "For an import: the writer that may restart the stream."),
+  },
+  appendStream: {
+    ...ofNewStream,
+    ...valueProperties,
+    ...ofStreamEnd,
+    after: documented(v.string(), "Fails unless the stream exists, and has this last offset."),
+  },
+  restartStream: {
+    ...ofNewStream,
+    owner: documented(v.string(), "Empties the stream, unless another owner has its messages."),
+  },
+  deleteStream: { stream: ofNewStream.stream },
   putStep: {
     queue: v.string(),
     token: documented(v.string(), "If no taken job has this token, the whole transaction fails."),
@@ -97,6 +125,21 @@ const steps = Object.entries(stepsByOp).map(([op, fields]) =>
     ...optionalEach(fields),
   }),
 );
+
+const listState = namedObject("ListState", {
+  revision: documented(natural, "The revision of the list's first page."),
+  count: documented(natural, "The number of listed keys. All lists have at most 1,000."),
+  ...optionalEach({
+    last: documented(v.string(), "The last key, if a limit has ended the list."),
+    reverse: v.boolean(),
+    start: documented(v.unknown(), "A key, or with `fields` a value of the next field."),
+    end: v.unknown(),
+    fields: documented(v.array(v.string()), "The list is a query of the index with these fields."),
+    flat: v.boolean(),
+    unique: v.boolean(),
+    equals: v.array(v.unknown()),
+  }),
+});
 
 const condition = namedObject(
   "Condition",
@@ -112,7 +155,10 @@ const condition = namedObject(
       v.string(),
       "With `token`: the leader has that token. 0: there is no leader.",
     ),
-    token: natural,
+    queue: documented(v.string(), "With `token`: a job of this queue has that token."),
+    token: v.union([natural, v.string()]),
+    prefix: documented(v.string(), "With `unchanged`: the prefix of the list, or of its index."),
+    unchanged: documented(listState, "The list has the same keys and values as before."),
   }),
 );
 

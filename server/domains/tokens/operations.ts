@@ -446,7 +446,7 @@ function lastAdmin(hasOther: boolean): Failure {
   );
 }
 
-const ownToken = operation({
+export const ownToken = operation({
   id: "ownToken",
   summary: "Shows the token of this request",
   route: "GET /v1/tokens/self",

@@ -4,6 +4,8 @@
  *
  *     incr a, touch b   ─►   expire [a, b], incr a, touch b
  *
+ * The `expire` also names the values that puts claim in unique indexes, so that an overdue key holds none.
+ *
  * The leader does not look at these rows, because they may be on the disk, and entries in flight may change them.
  * The deletion has an entry of its own, because watchers get only the last change of a key in an entry.
  *
@@ -19,11 +21,16 @@ import {
   machineNumbers,
   readCommandHeader,
 } from "../../state/commands/command-header.ts";
-import { expireCommandsOf, namedKeysIn } from "../../state/keys/expire.ts";
+import { indexListIn } from "../../state/indexes/index-list.ts";
+import { expireCommandsOf, namedClaimsIn, namedKeysIn } from "../../state/keys/expire.ts";
 import { needsOfCommand } from "../../state/needs.ts";
+import type { Need } from "../../state/port/prefetch.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 
-export type NamedExpiryOptions = Pick<ReplicaParts, "deadlines" | "nowMs" | "raft" | "self">;
+export type NamedExpiryOptions = Pick<
+  ReplicaParts,
+  "deadlines" | "machine" | "nowMs" | "raft" | "self"
+>;
 
 /** Maximum wait for the time of day. It ends before a waiting write fails (`leaderlessHoldMs`). */
 const clockWaitMs = 1_500;
@@ -59,10 +66,10 @@ export class NamedExpiry {
     const isNew = this.#hasOlderEntries;
     const names = isNew || deadlines.mayHaveOverdue || (this.#isLagging && deadlines.hasDeadlines);
     if (!names && !frames.some(isExpiry)) return frames;
-    const keys = names ? keysOf(frames.filter((frame) => !isExpiry(frame))) : [];
+    const keys = names ? this.#namesIn(frames.filter((frame) => !isExpiry(frame))) : [];
     const { wallMs } = deadlines.now;
     if (wallMs === undefined && (isNew || deadlines.dates === "waiting")) {
-      if (keysOf(frames).length > 0 && this.#waitsForClock()) return null;
+      if (namedKeysIn(needsOf(frames)).length > 0 && this.#waitsForClock()) return null;
     }
     // No write of this node has the number 0, so no client gets the result.
     const header = { origin: self, runId: 0, sequence: 0 };
@@ -71,6 +78,12 @@ export class NamedExpiry {
     );
     const all = [...own, ...frames];
     return wallMs === undefined ? all : all.map((frame) => this.#stamped(frame, wallMs));
+  }
+
+  #namesIn(frames: readonly Uint8Array[]): string[] {
+    const needs = needsOf(frames);
+    const { indexes } = this.#options.machine.readRows(indexListIn);
+    return [...namedKeysIn(needs), ...namedClaimsIn(needs, indexes)];
   }
 
   /** Whether entries of earlier leaders are not applied yet. Their deadlines are unknown. */
@@ -94,9 +107,7 @@ export class NamedExpiry {
   }
 }
 
-const keysOf = (frames: readonly Uint8Array[]): string[] =>
-  namedKeysIn(
-    frames
-      .filter(isForKeys)
-      .flatMap((frame) => needsOfCommand(decodeCommand(frame, commandHeaderBytes), 0)),
-  );
+const needsOf = (frames: readonly Uint8Array[]): Need[] =>
+  frames
+    .filter(isForKeys)
+    .flatMap((frame) => needsOfCommand(decodeCommand(frame, commandHeaderBytes), 0));

@@ -230,7 +230,10 @@ export function deleteRangeAnswer(executed: Executed): DeleteRangeAnswer {
 }
 
 export function transactionAnswer(executed: Executed): TransactionAnswer {
-  if (executed.op === "failed") return ofOperation(failureOf(executed), executed.position);
+  if (executed.op === "failed") {
+    const { position, why } = executed;
+    return ofOperation(failureOf(executed), position, "reason" in why ? why : undefined);
+  }
   assert(executed.op === "transaction", "the result is that of a transaction");
   const { succeeded, results, revision } = executed;
   return { ok: true, succeeded, results, revision };
@@ -260,7 +263,11 @@ function oneResult(
 function failureOf({ why }: FailedResult): Failure {
   const code = "sentence" in why ? why.code : rejectionCode(why.reason);
   const { detail, ...field } = rejectionText(why);
-  return { ok: false, code, detail, outcome: "not_applied", ...field };
+  const failure: Failure = { ok: false, code, detail, outcome: "not_applied", ...field };
+  if (code !== "duplicate" || !("violation" in why)) return failure;
+  const { prefix, fields, values, holder } = why.violation;
+  const duplicate = { prefix, fields, key: why.key ?? "", values };
+  return { ...failure, duplicate: holder === null ? duplicate : { ...duplicate, holder } };
 }
 
 /** `found` is the current revision; null if the key does not exist. */

@@ -297,7 +297,7 @@ export class RangeReads {
   async #count(options: CountOptions, local: ReadOptions): Promise<CountAnswer> {
     const { countRowsMax: limit, listGoneMax: goneMax } = this.#options.limits;
     let range: KeyRange | null = rangeOf(options);
-    const { from = range.start } = options;
+    const { from = range.start, withJobs = false, onlyJobs = false } = options;
     if (compareKeys(from, range.start) > 0) range = { ...range, start: from };
     let first: (ReadMeta & { readonly revision: Index }) | null = null;
     let count = 0;
@@ -305,7 +305,7 @@ export class RangeReads {
     for (let slices = 1; range !== null; slices++) {
       const level: ReadOptions = first === null ? local : sliceOptionsOf(options);
       const answer = await this.#runSlice(
-        { type: "count", range, limit, goneMax, withJobs: options.withJobs === true, ...hiding },
+        { type: "count", range, limit, goneMax, withJobs, onlyJobs, ...hiding },
         level,
       );
       if (!answer.ok) return answer;

@@ -4,6 +4,7 @@
 
 import { lostJob, unknownJob } from "../../store/jobs.ts";
 import type { Rejection } from "../../state/commands/rejection.ts";
+import { offsetText } from "../../state/commands/stream.ts";
 import type { FailedResult } from "../../state/commands/transaction.ts";
 import { unreachable } from "../../base/assert.ts";
 
@@ -17,8 +18,9 @@ export function rejectionText(why: FailedResult["why"]): RejectionText {
   return "sentence" in why ? rememberedText(why) : ownText(why);
 }
 
-function ownText({ reason, key, numbers: [a, b] }: Rejection): RejectionText {
+function ownText({ reason, key, numbers: [a, b], violation }: Rejection): RejectionText {
   const keyText = JSON.stringify(key);
+  const indexText = violation && `${JSON.stringify(violation.prefix)} ${violation.fields.join()}`;
   switch (reason) {
     case "deadlinesFull":
       return {
@@ -67,6 +69,65 @@ function ownText({ reason, key, numbers: [a, b] }: Rejection): RejectionText {
       const detail = `the steps and signals of the job would have more than ${a} bytes; store large values in keys, or continue in a new job`;
       return { detail, field: "value" };
     }
+    case "streamUnknown":
+      return { detail: `there is no stream ${keyText}`, field: "stream" };
+    case "streamDiffers": {
+      const detail = `the stream ${keyText} exists, and has another type, other settings or another state; use it without creating it, or use another name`;
+      return { detail, field: "stream" };
+    }
+    case "streamType":
+      return {
+        detail: `the stream ${keyText} has another content type; send the type that it was created with`,
+        field: "contentType",
+      };
+    case "streamOwned": {
+      const detail = `another writer has appended to the stream ${keyText}, or has closed it; give each step its own stream`;
+      return { detail, field: "owner" };
+    }
+    case "streamClosed":
+      return { detail: `the stream ${keyText} is closed; append to a new stream`, field: "close" };
+    case "streamMoved": {
+      const tail = offsetText({ start: Number(a), at: Number(b) });
+      return { detail: `the last offset of the stream ${keyText} is ${tail}`, field: "after" };
+    }
+    case "streamSeq":
+      return {
+        detail: "`Stream-Seq` does not sort after the last one; send a later text",
+        field: "Stream-Seq",
+      };
+    case "producerFenced":
+      return {
+        detail: `the producer has the later epoch ${a}; stop this writer, or give it a higher epoch`,
+        field: "Producer-Epoch",
+      };
+    case "producerGap":
+      return {
+        detail: `the next append of the producer has the number ${a}; send that append first`,
+        field: "Producer-Seq",
+      };
+    case "epochUnstarted":
+      return { detail: "the epoch is new; begin it with the number 0", field: "Producer-Seq" };
+    case "duplicate": {
+      // Messages end up in logs, so this one has neither the holder nor the values.
+      const detail = `${keyText} would have the same value as another key in the unique index ${indexText}; change one of the two keys`;
+      return { detail, field: "value" };
+    }
+    case "keyOfQueue": {
+      const detail = `${keyText} has the form of a key that queues keep for themselves, so a unique index or an index of an array would miss its value; use another key`;
+      return { detail, field: "key" };
+    }
+    case "tooManyElements": {
+      const detail = `the value of ${keyText} has more than ${a} different elements, the maximum for the index ${indexText}`;
+      return { detail, field: "value" };
+    }
+    case "tooDeep": {
+      const detail = `the value of ${keyText} has more than ${a} levels of JSON, the maximum for the index ${indexText}`;
+      return { detail, field: "value" };
+    }
+    case "tooManyEntries":
+      return {
+        detail: `the values have more than ${a} elements in indexes of arrays; write fewer keys at a time`,
+      };
     default:
       return unreachable(reason);
   }

@@ -211,6 +211,8 @@ export interface CountQuery {
   readonly range: KeyRange;
   /** Also count the jobs that a deletion of the range would delete. */
   readonly withJobs?: boolean;
+  /** The range is within `QUEUE/due/`. Count its jobs, and no other keys. */
+  readonly onlyJobs?: boolean;
   /** Stop after counting this many rows. */
   readonly limit: number;
   /** Hide the rows whose date is before this time of day. Default: hide none. */

@@ -46,6 +46,8 @@ export interface JobState {
   readonly isTaken?: true | undefined;
   /** No taker has the job, although it has `isTaken`. Only `isLeased` reads this field, so the next take drops it. */
   readonly isGivenBack?: true;
+  /** A worker of 1.4.0 has asked for the job, and would misread its steps. `jobStateIn` leaves this field out, so the next take drops it. */
+  readonly isWithheld?: true;
   /** The number of leases that had run out when the job was last taken. */
   readonly lostLeases?: number | undefined;
   /** Pauses after a failed try, in milliseconds. After the last one, the job fails for good. Without them, it never does. */
@@ -258,6 +260,13 @@ export function jobOfValueKey(key: string): { readonly queue: string; readonly i
   const id = key.slice(at + "/job/".length);
   return at > 0 && idForm.test(id) ? { queue: key.slice(0, at), id } : null;
 }
+
+const ownKeyEnd =
+  /.\/(?:job\/[\w-]{1,64}\.(?:done|result|parent|steps\d{3})|due\/_(?:paused|limit|concurrency|used))$/s;
+
+/** Whether the key has one of the forms in the table above, other than the value of a job. */
+export const isOwnKeyOfQueue = (key: string): boolean =>
+  mayBeOfJob(key) && (ownKeyEnd.test(key) || jobOfKey(key) !== null);
 
 /** The `duePrefix` with which all keys of the range begin. Null if there is none. */
 export function duePrefixOf({ start, end }: KeyRange): string | null {

@@ -4,6 +4,8 @@
  * its own words, and nodes of two versions still store equal results.
  */
 
+import type { FieldValue } from "./field-index.ts";
+
 /** The position of a reason is its code in stored results. Add new reasons at the end. */
 export const rejectionReasons = [
   "deadlinesFull",
@@ -22,6 +24,21 @@ export const rejectionReasons = [
   "jobUnknown",
   "stepStored",
   "stepsFull",
+  "duplicate",
+  "tooManyElements",
+  "tooDeep",
+  "tooManyEntries",
+  "keyOfQueue",
+  "streamUnknown",
+  "streamDiffers",
+  "streamType",
+  "streamOwned",
+  "streamClosed",
+  "streamMoved",
+  "streamSeq",
+  "producerFenced",
+  "producerGap",
+  "epochUnstarted",
 ] as const;
 
 export type RejectionReason = (typeof rejectionReasons)[number];
@@ -33,15 +50,32 @@ export interface Rejection {
   /**
    * Numbers that explain the reason, in this order:
    *
-   * - `deadlinesFull`, `leasedKeysFull`, `rangeTooLarge`, `stepsFull`: the maximum
+   * - `deadlinesFull`, `leasedKeysFull`, `rangeTooLarge`, `stepsFull`, `tooManyElements`, `tooDeep`, `tooManyEntries`: the maximum
    * - `leaseGone`: the lease
    * - `leaseFull`: the lease, the maximum
    * - `tokenGone`: the token
    * - `belowMinimum`, `aboveMaximum`: the current value, the bound
    * - `valueTooLong`: the length, the maximum
    * - `resultsTooLarge`: the maximum of bytes, the maximum of rows
+   * - `streamClosed`, `streamMoved`: `start` and `at` of the last offset
+   * - `producerFenced`: the epoch of the producer
+   * - `producerGap`, `epochUnstarted`: the next sequence number of the producer
    */
   readonly numbers: readonly bigint[];
+  /** Set exactly for the reasons in `indexReasons`. */
+  readonly violation?: IndexViolation;
+}
+
+/** The reasons for which a strict index rejects the value of a key. */
+export const indexReasons: readonly RejectionReason[] = ["duplicate", "tooManyElements", "tooDeep"];
+
+export interface IndexViolation {
+  readonly prefix: string;
+  readonly fields: readonly string[];
+  /** With `duplicate`: the value of each field. A text has at most `fieldTextLengthMax` code points. */
+  readonly values: readonly FieldValue[];
+  /** With `duplicate`: the other key with these values. Null if the caller may not read it. */
+  readonly holder: string | null;
 }
 
 /** Maximum number of `numbers` in a rejection. */
@@ -52,11 +86,22 @@ const tooLarge: readonly RejectionReason[] = [
   "valueTooLong",
   "resultsTooLarge",
   "stepsFull",
+  "tooManyElements",
+  "tooDeep",
+  "tooManyEntries",
 ];
-const notFound: readonly RejectionReason[] = ["leaseGone", "tokenGone", "jobUnknown"];
+const notFound: readonly RejectionReason[] = [
+  "leaseGone",
+  "tokenGone",
+  "jobUnknown",
+  "streamUnknown",
+];
 
 /** The failure code that the client gets. */
-export function rejectionCode(reason: RejectionReason): "conflict" | "too_large" | "not_found" {
+export function rejectionCode(
+  reason: RejectionReason,
+): "conflict" | "duplicate" | "too_large" | "not_found" {
+  if (reason === "duplicate") return reason;
   if (tooLarge.includes(reason)) return "too_large";
   return notFound.includes(reason) ? "not_found" : "conflict";
 }

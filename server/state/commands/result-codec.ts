@@ -3,7 +3,10 @@
  * result is a code, followed by its fields in a fixed order. New results get new codes.
  */
 
+import { readStreamResult, writeStreamResult } from "./stream.ts";
+import { Buffer } from "node:buffer";
 import { unreachable } from "../../base/assert.ts";
+import { decodeJson } from "../../base/json.ts";
 import { index } from "../../raft/entry.ts";
 import { batchTransactionsMax, type BatchedResult } from "./batch.ts";
 import { ttlMsMax } from "./command.ts";
@@ -16,7 +19,12 @@ import {
   type DenoWriteResult,
 } from "./deno-write.ts";
 import { bytesPerUnit, Reader, Writer } from "./msgpack.ts";
-import { rejectionNumbersMax, rejectionReasons } from "./rejection.ts";
+import {
+  indexReasons,
+  rejectionNumbersMax,
+  rejectionReasons,
+  type IndexViolation,
+} from "./rejection.ts";
 import {
   operationsMax,
   rangeRowsMax,
@@ -70,12 +78,13 @@ const operationCodes = [
   "putJob",
   "finishJob",
   "moveJob",
+  "stream",
 ] as const;
 const failureCodes = ["conflict", "too_large", "not_found"] as const;
 
 /** Maximum bytes of a result or a row besides its texts and values. */
 const overheadBytes = 64;
-/** Maximum length of a stored sentence (`earlier/sentences.ts`). */
+/** Maximum length of a stored sentence (`earlier/sentences.ts`), and of a violation as JSON. */
 const detailBytesMax = 1 << 16;
 
 // ------------------------------------------------------------------ writing
@@ -150,18 +159,24 @@ function writeFailure(writer: Writer, { why, position }: FailedResult): void {
     writer.text(why.sentence).count(position);
     return;
   }
-  const { reason, key, numbers } = why;
+  const { reason, key, numbers, violation } = why;
   writer.byte(codeOf("rejected")).byte(rejectionReasons.indexOf(reason));
   writer.textOrNil(key);
   writer.array(numbers.length);
   for (const number of numbers) writer.integer(number);
   writer.count(position);
+  if (violation !== undefined) writer.text(violationJson(violation));
 }
+
+/** JSON keeps a text that is not valid Unicode. */
+const violationJson = ({ prefix, fields, values, holder }: IndexViolation): string =>
+  JSON.stringify({ prefix, fields, values, holder });
 
 function resultBytes(result: CommandResult): number {
   if (result.op === "failed") {
     const { why } = result;
-    const text = "sentence" in why ? why.sentence : (why.key ?? "");
+    const violation = "violation" in why ? violationJson(why.violation) : "";
+    const text = "sentence" in why ? why.sentence : (why.key ?? "") + violation;
     return overheadBytes + text.length * bytesPerUnit;
   }
   if (result.op === "deno") return overheadBytes * (1 + result.failedChecks.length);
@@ -248,6 +263,8 @@ function writeResult(writer: Writer, result: TransactionOperationResult): void {
     case "moveJob":
       writer.boolean(result.isMoved).textOrNil(result.token);
       return;
+    case "stream":
+      return writeStreamResult(writer, result);
     case "finishJob":
       return;
     default:
@@ -338,7 +355,13 @@ function readRejection(reader: Reader): FailedResult | null {
   const key = reader.textOrNil(keyBytesMax);
   const numbers = reader.list(rejectionNumbersMax, () => reader.integer());
   const position = reader.count(operationsMax);
-  return reason === undefined ? null : { op: "failed", why: { reason, key, numbers }, position };
+  if (reason === undefined) return null;
+  if (!indexReasons.includes(reason))
+    return { op: "failed", why: { reason, key, numbers }, position };
+  const violation = decodeJson(
+    Buffer.from(reader.text(detailBytesMax) ?? ""),
+  ) as IndexViolation | null;
+  return violation ? { op: "failed", why: { reason, key, numbers, violation }, position } : null;
 }
 
 const readIndex = (reader: Reader) => index(reader.count());
@@ -394,6 +417,8 @@ function readResult(reader: Reader): TransactionOperationResult | null {
       return { op, token: readJobToken(reader), isAdded: reader.boolean() };
     case "moveJob":
       return { op, isMoved: reader.boolean(), token: reader.textOrNil(keyBytesMax) };
+    case "stream":
+      return readStreamResult(reader);
     case "finishJob":
       return { op };
     default:

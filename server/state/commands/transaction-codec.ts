@@ -12,8 +12,10 @@ import { ttlMsMax } from "./command.ts";
 import { dateMsMax, dateMsMin, type NewDeadline } from "./dates.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax, type Row } from "./row.ts";
 import { neverMs, partsOfToken } from "./job-rows.ts";
+import { listStateBytes, readListState, writeListState } from "./list-state.ts";
 import { moveBytes, readMove, writeMove } from "./move-codec.ts";
 import { bytesPerUnit, fieldBytes, isKey, Writer, type Reader } from "./msgpack.ts";
+import { readStreamOperation, streamFieldBytes, writeStreamOperation } from "./stream.ts";
 import type { KeyRange } from "./key-range.ts";
 import {
   conditionsMax,
@@ -34,7 +36,15 @@ const boundBytesMax = keyBytesMax + 8;
 const overheadBytes = 64;
 
 /** The position of a name is its code. Position 0 is not used. */
-const conditionCodes = ["", "exists", "revision", "createRevision", "value", "holder"] as const;
+const conditionCodes = [
+  "",
+  "exists",
+  "revision",
+  "createRevision",
+  "value",
+  "holder",
+  "unchanged",
+] as const;
 
 /** The position of a name is its code. Position 0 is not used. */
 const operationCodes = [
@@ -77,6 +87,7 @@ const operationCodes = [
   "moveJob",
   "keepJobHistory",
   "cancelOrHaltJob",
+  "stream",
 ] as const;
 
 // ------------------------------------------------------------------ writing
@@ -93,6 +104,7 @@ export function transactionBytes({ conditions, then, otherwise }: TransactionCom
   for (const condition of conditions) {
     bytes += overheadBytes + condition.key.length * bytesPerUnit;
     if (condition.kind === "value") bytes += condition.value.byteLength;
+    if (condition.kind === "unchanged") bytes += listStateBytes(condition.list);
   }
   for (const operation of then) bytes += operationBytes(operation);
   for (const operation of otherwise) bytes += operationBytes(operation);
@@ -117,6 +129,7 @@ function operationBytes(operation: TransactionOperation): number {
   if ("range" in operation) {
     bytes += (operation.range.start.length + operation.range.end.length) * bytesPerUnit;
   }
+  if (operation.op === "stream") bytes += streamFieldBytes(operation);
   if ("queue" in operation) bytes += jobOperationBytes(operation);
   if ("contentType" in operation) bytes += (operation.contentType?.length ?? 0) * bytesPerUnit;
   if ("value" in operation && isBytes(operation.value)) {
@@ -167,6 +180,8 @@ function writeCondition(writer: Writer, condition: TransactionCondition): void {
     case "holder":
       writer.count(condition.token);
       return;
+    case "unchanged":
+      return writeListState(writer, condition.list);
     default:
       unreachable(kind);
   }
@@ -263,6 +278,8 @@ function writeOperation(writer: Writer, operation: TransactionOperation): void {
       writeMove(writer.text(operation.queue).text(operation.token), operation.move);
       writer.count(operation.wallMs);
       return;
+    case "stream":
+      return writeStreamOperation(writer, operation);
     case "appendStep":
       writer.text(operation.queue).text(operation.token);
       writer.boolean(operation.isSignal).bytes(operation.line);
@@ -405,6 +422,8 @@ function readCondition(reader: Reader): TransactionCondition | null {
       return { kind, key, not, value: readValue(reader) };
     case "holder":
       return { kind, key, not, token: reader.count() };
+    case "unchanged":
+      return { kind, key, not, list: readListState(reader) };
     default:
       return unreachable(kind);
   }
@@ -510,6 +529,8 @@ function readOperation(reader: Reader): TransactionOperation | null {
       const [queue, token, move] = [readKey(reader), readJobToken(reader), readMove(reader)];
       return move && { op, queue, token, move, wallMs: reader.count(neverMs) };
     }
+    case "stream":
+      return readStreamOperation(reader);
     case "appendStep": {
       const [queue, token] = [readKey(reader), readJobToken(reader)];
       return { op, queue, token, isSignal: reader.boolean(), line: readValue(reader) };

@@ -16,8 +16,10 @@
 import type { Index } from "../../raft/entry.ts";
 import type { NewDeadline } from "./dates.ts";
 import type { KeyRange } from "./key-range.ts";
+import type { ListState } from "./list-state.ts";
 import type { Rejection } from "./rejection.ts";
 import type { Row } from "./row.ts";
+import type { StreamOperation, StreamResult } from "./stream.ts";
 
 /** Maximum number of conditions in a transaction. */
 export const conditionsMax = 128;
@@ -39,7 +41,7 @@ export const queueNameBytesMax = 1_024;
 export const exchangeJobsMax = 128;
 
 interface ConditionBase {
-  /** The key of the row, or the name of the queue for `holder`. */
+  /** The key of the row, the name of the queue for `holder`, or the start of the range for `unchanged`. */
   readonly key: string;
   /** Negates the condition. */
   readonly not: boolean;
@@ -52,6 +54,8 @@ export type TransactionCondition = ConditionBase &
     | { readonly kind: "revision" | "createRevision"; readonly revision: number }
     /** The row has this value. A missing row has no value, not even an empty one. */
     | { readonly kind: "value"; readonly value: Uint8Array }
+    /** The list still has these rows. It needs the feature `list-conditions`. */
+    | { readonly kind: "unchanged"; readonly list: ListState }
     /** The first place of the queue has this token. An empty queue has token 0. */
     | { readonly kind: "holder"; readonly token: number }
   );
@@ -122,6 +126,7 @@ export const moveKinds = [
   "expire",
   "postpone",
   "retry",
+  "withhold",
 ] as const;
 
 export interface JobMove {
@@ -246,6 +251,7 @@ export type TransactionOperation =
   | JobOperation
   /** See `jobs/job-history.ts`. It has the result of a delete. */
   | { readonly op: "keepJobHistory" }
+  | StreamOperation
   | AppendStepOperation;
 
 export type JobOperation =
@@ -316,6 +322,7 @@ export type TransactionOperationResult =
   | { readonly op: "leave"; readonly left: boolean }
   | { readonly op: "setValue"; readonly revision: Index }
   | NextJobsResult
+  | StreamResult
   /** A repeated request makes another token, so the result has the token of the first try. */
   | { readonly op: "putJob"; readonly token: string; readonly isAdded: boolean }
   | { readonly op: "finishJob" }

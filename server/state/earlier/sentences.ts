@@ -3,7 +3,7 @@
  * bytes, so these sentences never change, even where their English could be better.
  */
 
-import { unreachable } from "../../base/assert.ts";
+import { assert, unreachable } from "../../base/assert.ts";
 import type { CommandResult } from "../commands/command.ts";
 import { rejectionCode, type Rejection } from "../commands/rejection.ts";
 
@@ -11,6 +11,7 @@ import { rejectionCode, type Rejection } from "../commands/rejection.ts";
 export function withSentence(result: CommandResult): CommandResult {
   if (result.op !== "failed" || "sentence" in result.why) return result;
   const code = rejectionCode(result.why.reason);
+  assert(code !== "duplicate", "a strict index needs the baseline");
   return { ...result, why: { code, sentence: releasedSentence(result.why) } };
 }
 
@@ -45,6 +46,21 @@ function releasedSentence({ reason, key, numbers: [a, b] }: Rejection): string {
     case "jobUnknown":
     case "stepStored":
     case "stepsFull":
+    case "duplicate":
+    case "keyOfQueue":
+    case "streamUnknown":
+    case "streamDiffers":
+    case "streamType":
+    case "streamOwned":
+    case "streamClosed":
+    case "streamMoved":
+    case "streamSeq":
+    case "producerFenced":
+    case "producerGap":
+    case "epochUnstarted":
+    case "tooManyElements":
+    case "tooDeep":
+    case "tooManyEntries":
       // No node of that version applies an entry with this reason.
       return "";
     default:

@@ -1,6 +1,7 @@
 /** The features that this version of kv knows. `server/replica/members/features.ts` explains what a feature is. */
 
 import type { Configuration } from "../../raft/configuration.ts";
+import type { TransactionCommand, TransactionOperation } from "../commands/transaction.ts";
 
 /**
  * The features that version 1.4.0 enables by itself. Every member knows them, and a replica takes no write until they are in
@@ -50,6 +51,12 @@ const firstReleases = {
   "event-ids": "2.0.0",
   /** The rules of jobs and steps of 2.0. `../earlier/jobs/` has the rules without it. */
   "job-records": "2.0.0",
+  /** An index may be unique or have an array field, and can then reject writes. */
+  "strict-indexes": "2.0.0",
+  /** A transaction may have the condition `unchanged`. */
+  "list-conditions": "2.0.0",
+  /** A transaction may have the operation `stream`. */
+  streams: "2.0.0",
 } as const satisfies Record<string, HeldRelease>;
 
 type LaterFeature = keyof typeof firstReleases;
@@ -80,6 +87,15 @@ export const isActive = (
   configuration: Pick<Configuration, "features"> | null,
   feature: Feature,
 ): boolean => configuration?.features?.includes(feature) ?? false;
+
+/** The feature without which no node may propose the transaction. Both features come into force together. */
+export function featureOfTransaction(transaction: TransactionCommand): Feature | null {
+  const { conditions, then, otherwise } = transaction;
+  if (then.some(isOnStream) || otherwise.some(isOnStream)) return "streams";
+  return conditions.some(({ kind }) => kind === "unchanged") ? "list-conditions" : null;
+}
+
+const isOnStream = ({ op }: TransactionOperation): boolean => op === "stream";
 
 /** The features in force at an entry of the log. */
 export type Features = ReadonlySet<Feature>;

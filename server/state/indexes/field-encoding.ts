@@ -8,11 +8,16 @@
  * | number | `c`, and 16 hex digits: the double with its sign bit inverted, or with all bits inverted if it is negative |
  * | text | `d`, its first 257 code points, and U+0001. U+0000 to U+0002 become U+0002 and a digit |
  *
+ * A strict index compares whole texts. If a text is too long for a query, or is not valid Unicode, it has U+0002, `h` and the
+ * SHA-256 of its UTF-16 before the U+0001.
+ *
  * No encoded value is the beginning of another one, and none contains NUL. So encoded fields can be joined.
  */
 
+import { isUtf8 } from "node:buffer";
+import { createHash } from "node:crypto";
 import { parseJsonText } from "../../../client/wire/json-names.ts";
-import { fieldTextLengthMax, type FieldValue } from "../commands/field-index.ts";
+import { fieldTextLengthMax, indexElementsMax, type FieldValue } from "../commands/field-index.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -20,7 +25,7 @@ export type JsonObject = Readonly<Record<string, unknown>>;
 export const depthMax = 64;
 
 const double = new DataView(new ArrayBuffer(8));
-/** It ignores a byte order placePrefix, which some editors write. */
+/** It ignores a byte order mark, which some editors write. */
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 
 export function encodeField(value: FieldValue): string {
@@ -41,14 +46,16 @@ function encodeNumber(value: number): string {
 
 const hex = (word: number): string => (word >>> 0).toString(16).padStart(8, "0");
 
+/** The first `count` code points. */
+export const textStart = (text: string, count: number): string =>
+  text.length <= count
+    ? text
+    : Array.from(text.slice(0, 2 * count))
+        .slice(0, count)
+        .join("");
+
 function encodeText(text: string): string {
-  const lengthMax = fieldTextLengthMax + 1;
-  const kept =
-    text.length <= lengthMax
-      ? text
-      : Array.from(text.slice(0, 2 * lengthMax))
-          .slice(0, lengthMax)
-          .join("");
+  const kept = textStart(text, fieldTextLengthMax + 1);
   // SQLite cannot store half of a surrogate pair, so a flush would change the key.
   return kept.toWellFormed().replace(/[^\u0003-\uffff]/g, (low) => `\u0002${low.charCodeAt(0)}`);
 }
@@ -60,11 +67,67 @@ export function encodeFields(object: JsonObject, paths: readonly (readonly strin
   return encoded;
 }
 
-function fieldAt(object: JsonObject, path: readonly string[]): FieldValue {
-  let value: unknown = object;
+function partAt(root: unknown, path: readonly string[]): unknown {
+  let value = root;
   for (const name of path)
     value = isObject(value) && Object.hasOwn(value, name) ? value[name] : null;
+  return value;
+}
+
+function fieldAt(root: unknown, path: readonly string[]): FieldValue {
+  const value = partAt(root, path);
   return typeof value === "object" ? null : (value as FieldValue);
+}
+
+function encodeWhole(value: FieldValue): string {
+  const encoded = encodeField(value);
+  if (typeof value !== "string") return encoded;
+  if (value.isWellFormed() && textStart(value, fieldTextLengthMax) === value) return encoded;
+  const hash = createHash("sha256").update(value, "utf16le").digest("base64url");
+  return `${encoded.slice(0, -1)}\u0002h${hash}\u0001`;
+}
+
+/** The fields of one entry in a strict index. */
+export interface IndexedTuple {
+  readonly values: readonly FieldValue[];
+  readonly encoded: string;
+}
+
+const isArrayName = (name: string): boolean => name.endsWith("[]");
+
+/** The different entries of a value in a strict index. */
+export function tuplesOf(
+  object: JsonObject,
+  paths: readonly (readonly string[])[],
+): IndexedTuple[] {
+  const values = paths.map((path) => (path.some(isArrayName) ? null : fieldAt(object, path)));
+  const parts = values.map(encodeWhole);
+  const at = paths.findIndex((path) => path.some(isArrayName));
+  if (at < 0) return [{ values, encoded: parts.join("") }];
+  return Array.from(elementsOf(object, paths), (element) => ({
+    values: values.with(at, element),
+    encoded: parts.with(at, encodeWhole(element)).join(""),
+  }));
+}
+
+/**
+ * The different elements for an index with an array field. A value in the place of the array counts as its only element.
+ * The result ends with the first element beyond `indexElementsMax`.
+ */
+export function elementsOf(
+  object: JsonObject,
+  paths: readonly (readonly string[])[],
+): Set<FieldValue> {
+  const path = paths.find((each) => each.some(isArrayName)) ?? [];
+  const at = path.findIndex(isArrayName);
+  const outer = path.slice(0, at + 1).map((name) => (isArrayName(name) ? name.slice(0, -2) : name));
+  const [array, inner] = [partAt(object, outer), path.slice(at + 1)];
+  const elements = new Set<FieldValue>();
+  for (const element of Array.isArray(array) ? array : [array]) {
+    const value = fieldAt(element, inner);
+    if (value !== null && elements.add(value).size > indexElementsMax) break;
+  }
+  return elements;
 }
 
 const isObject = (value: unknown): value is JsonObject =>
@@ -83,6 +146,12 @@ export function objectIn(value: Uint8Array): JsonObject | null {
   }
   if (Array.isArray(json) && json.length === 3 && json[0] === "kv:version") json = json[2];
   return isObject(json) ? json : null;
+}
+
+/** Whether a value is text that begins like JSON, and has more than `depthMax` levels. */
+export function isTooDeep(value: Uint8Array): boolean {
+  if (hasIndexedDepth(value) || !isUtf8(value)) return false;
+  return /^\s*[[{]/.test(utf8.decode(value));
 }
 
 const [quote, backslash, openBracket, closeBracket, openBrace, closeBrace] = [

@@ -2,7 +2,7 @@
 
 import { noBytes } from "../commands/row.ts";
 import type { RowReader } from "../rows/rows.ts";
-import { encodeFields, type JsonObject } from "./field-encoding.ts";
+import { encodeFields, tuplesOf, type JsonObject } from "./field-encoding.ts";
 import type { FieldIndex } from "./index-list.ts";
 import {
   backKey,
@@ -17,8 +17,24 @@ import {
 /** The encoded fields of a value that is no JSON object. */
 export const skippedFields = "";
 
-export const fieldsOf = ({ paths }: FieldIndex, object: JsonObject | null): string =>
-  object === null ? skippedFields : encodeFields(object, paths);
+/** The text of a back row. */
+export function fieldsOf({ paths, isStrict }: FieldIndex, object: JsonObject | null): string {
+  if (object === null) return skippedFields;
+  if (!isStrict) return encodeFields(object, paths);
+  return `${tuplesOf(object, paths)
+    .map(({ encoded }) => encoded)
+    .join("\0")}\0`;
+}
+
+/** The encoded fields of each entry that the text of a back row names. */
+export const entriesIn = (fields: string | null): string[] =>
+  fields === null ? [] : fields.split("\0").filter((each) => each !== "");
+
+/** The entries of the back row `fields` that the back row `other` lacks. */
+export function entriesOnlyIn(fields: string | null, other: string | null): string[] {
+  const shared = entriesIn(other);
+  return entriesIn(fields).filter((each) => !shared.includes(each));
+}
 
 /** The encoded fields that the index has for a key. Null if it does not know the key. */
 export function storedFields(rows: RowReader, id: number, key: string): string | null {
@@ -39,30 +55,21 @@ export class IndexEntries {
     this.#id = id;
   }
 
-  /** `fields` is null if the key no longer exists. */
-  set(key: string, fields: string | null): void {
+  /** `fields` is null if the key no longer exists. Returns whether a row has changed. */
+  set(key: string, fields: string | null): boolean {
     const before = storedFields(this.#write.rows, this.#id, key);
-    if (before === fields) return;
-    this.#changedRows++;
-    if (before !== null) this.#remove(key, before);
-    if (fields === null) this.#write.rows.remove(backKey(this.#id, key));
-    else this.#add(key, fields);
-  }
-
-  #remove(key: string, fields: string): void {
-    if (fields === skippedFields) return void this.#addedSkipped--;
-    this.#write.rows.remove(entryKey(this.#id, fields, key));
-    this.#addedEntries--;
-    this.#changedRows++;
-  }
-
-  #add(key: string, fields: string): void {
+    if (before === fields) return false;
     const { rows, revision } = this.#write;
-    putText(this.#write, backKey(this.#id, key), fields);
-    if (fields === skippedFields) return void this.#addedSkipped++;
-    rows.put({ key: entryKey(this.#id, fields, key), value: noBytes, contentType: null }, revision);
-    this.#addedEntries++;
-    this.#changedRows++;
+    const [removed, added] = [entriesOnlyIn(before, fields), entriesOnlyIn(fields, before)];
+    for (const each of removed) rows.remove(entryKey(this.#id, each, key));
+    if (fields === null) rows.remove(backKey(this.#id, key));
+    else putText(this.#write, backKey(this.#id, key), fields);
+    for (const each of added)
+      rows.put({ key: entryKey(this.#id, each, key), value: noBytes, contentType: null }, revision);
+    this.#addedEntries += added.length - removed.length;
+    this.#addedSkipped += Number(fields === skippedFields) - Number(before === skippedFields);
+    this.#changedRows += 1 + removed.length + added.length;
+    return true;
   }
 
   /** Stores the counts. Returns the number of changed rows. */

@@ -2,9 +2,11 @@
 
 import {
   fieldIndexesMax,
+  isStrict,
   overlappingIndexesMax,
   type FieldIndexDefinition,
 } from "../commands/field-index.ts";
+import { isOwnKeyOfQueue } from "../commands/job-rows.ts";
 import type { Row } from "../commands/row.ts";
 import { isHidden } from "../rows/hidden-rows.ts";
 import type { RowReader } from "../rows/rows.ts";
@@ -15,11 +17,20 @@ export interface StoredIndex extends FieldIndexDefinition {
   readonly id: number;
   /** The build has ended. */
   readonly isReady: boolean;
+  /** The build of a strict index has stopped before this key, until the next `create`. */
+  readonly blocked?: BlockedBuild | undefined;
+}
+
+export interface BlockedBuild {
+  readonly key: string;
+  /** The earlier key with an equal value. Missing if the value has too many elements or levels. */
+  readonly holder?: string | undefined;
 }
 
 export interface FieldIndex extends StoredIndex {
   /** The names in each of `fields`. */
   readonly paths: readonly (readonly string[])[];
+  readonly isStrict: boolean;
 }
 
 export interface IndexList<Each = FieldIndex> {
@@ -47,22 +58,40 @@ export function indexListOf(row: Row | null): IndexList {
 const withPaths = (stored: StoredIndex): FieldIndex => ({
   ...stored,
   paths: stored.fields.map((field) => field.split(".")),
+  isStrict: isStrict(stored),
 });
 
 export const indexListIn = (rows: RowReader): IndexList => indexListOf(rows.get(indexListKey));
 
 /** The stored properties of the list and of an index, in their stored order. */
-const storedNames = ["lastId", "indexes", "dropped", "id", "prefix", "fields", "flat", "isReady"];
+const storedNames = [
+  ...["lastId", "indexes", "dropped"],
+  ...["id", "prefix", "fields", "flat", "unique", "isReady", "blocked"],
+  ...["key", "holder"],
+];
 
 export function putIndexList(write: IndexWrite, list: IndexList<StoredIndex>): void {
   putText(write, indexListKey, JSON.stringify(list, storedNames));
 }
 
-export const isSameIndex = (a: FieldIndexDefinition, b: FieldIndexDefinition): boolean =>
-  a.prefix === b.prefix && a.flat === b.flat && a.fields.join() === b.fields.join();
+export function changeIndex(write: IndexWrite, id: number, changes: Partial<StoredIndex>): void {
+  const list = indexListIn(write.rows);
+  const indexes = list.indexes.map((each) => (each.id === id ? { ...each, ...changes } : each));
+  putIndexList(write, { ...list, indexes });
+}
 
-export const covers = ({ prefix, flat }: FieldIndexDefinition, key: string): boolean =>
+export const isSameIndex = (a: FieldIndexDefinition, b: FieldIndexDefinition): boolean =>
+  a.prefix === b.prefix &&
+  a.flat === b.flat &&
+  (a.unique === true) === (b.unique === true) &&
+  a.fields.join() === b.fields.join();
+
+export const selects = ({ prefix, flat }: FieldIndexDefinition, key: string): boolean =>
   key.startsWith(prefix) && !isHidden(key) && !(flat && key.includes("/", prefix.length));
+
+/** A strict index omits the keys that queues keep for themselves, because a rejection would stop the queue. */
+export const covers = (definition: FieldIndexDefinition, key: string): boolean =>
+  selects(definition, key) && !(isOwnKeyOfQueue(key) && isStrict(definition));
 
 /** The limit that one more index would exceed. Dropped indexes have a limit too, so that the row stays small. */
 export function exceededLimit(

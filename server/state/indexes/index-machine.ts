@@ -2,12 +2,18 @@
 
 import type { CommandResult } from "../commands/command.ts";
 import type { FieldIndexCommand, FieldIndexDefinition } from "../commands/field-index.ts";
-import { exceededLimit, indexListIn, isSameIndex, putIndexList } from "./index-list.ts";
+import {
+  changeIndex,
+  exceededLimit,
+  indexListIn,
+  isSameIndex,
+  putIndexList,
+} from "./index-list.ts";
 import { progressIn, putProgress, type IndexWrite } from "./index-rows.ts";
 import type { IndexWork } from "./indexed-values.ts";
 import { slices } from "./slices.ts";
 
-/** Returns the result of an empty transaction. `succeeded` is false if a create or a drop has changed nothing. */
+/** Returns the result of an empty transaction. `succeeded` is false if a create has added no index, or a drop has found none. */
 export function runIndexCommand(
   write: IndexWrite,
   command: FieldIndexCommand,
@@ -22,7 +28,9 @@ export function runIndexCommand(
 
 function create(write: IndexWrite, definition: FieldIndexDefinition): boolean {
   const list = indexListIn(write.rows);
-  if (list.indexes.some((each) => isSameIndex(each, definition))) return false;
+  const found = list.indexes.find((each) => isSameIndex(each, definition));
+  if (found?.blocked !== undefined) changeIndex(write, found.id, { blocked: undefined });
+  if (found !== undefined) return false;
   if (exceededLimit(list, definition) !== null) return false;
   const id = list.lastId + 1;
   const indexes = [...list.indexes, { ...definition, id, isReady: false }];

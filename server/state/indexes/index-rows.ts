@@ -5,7 +5,7 @@
  * |---|---|
  * | `\0index-list` | all definitions, as JSON (`index-list.ts`) |
  * | `\0index/ID/eFIELDS\0KEY` | none. This is an *entry*, and FIELDS are the encoded fields (`field-encoding.ts`) |
- * | `\0index/ID/kKEY` | FIELDS, or none if the value is skipped. This *back row* leads from a key to its entry |
+ * | `\0index/ID/kKEY` | FIELDS, or none if the value is skipped. This *back row* leads from a key to its entry. In a strict index: the FIELDS of each entry, separated by NUL, and then NUL |
  * | `\0index-progress/ID` | `IndexProgress`, as JSON |
  * | `\0index-removed`, `\0index-removed/NUMBER` | the removed keys whose entries remain (`removed-keys.ts`) |
  */

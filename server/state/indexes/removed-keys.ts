@@ -53,8 +53,21 @@ export function* partsIn(rows: RowReader): Generator<readonly string[]> {
     yield textOf(must(rows.get(partKey(number)), "the queue has no gap")).split("\0");
 }
 
-export function removeFirstParts(write: IndexWrite, count: number): void {
+/** Removes `count` keys from the beginning of the queue, where it has `parts`. */
+export function removeFirstKeys(
+  write: IndexWrite,
+  parts: readonly (readonly string[])[],
+  count: number,
+): void {
   const [first, end] = queueEndsIn(write.rows);
-  for (let at = 0; at < count; at++) write.rows.remove(partKey(first + at));
-  putText(write, removedQueueKey, JSON.stringify([first + count, end]));
+  let [next, left] = [first, count];
+  for (const keys of parts) {
+    if (keys.length > left) {
+      if (left > 0) putText(write, partKey(next), keys.slice(left).join("\0"));
+      break;
+    }
+    write.rows.remove(partKey(next++));
+    left -= keys.length;
+  }
+  putText(write, removedQueueKey, JSON.stringify([next, end]));
 }

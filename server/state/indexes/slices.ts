@@ -3,13 +3,20 @@
  * A slice without work changes nothing. Each slice returns about the number of rows that it has visited.
  */
 
-import type { IndexSlice } from "../commands/field-index.ts";
+import { arrayFieldOf, type IndexSlice } from "../commands/field-index.ts";
 import { afterKey, afterPrefix, firstKey, type KeyRange } from "../commands/key-range.ts";
 import type { Row } from "../commands/row.ts";
 import { firstKeysIn, type RowReader } from "../rows/rows.ts";
 import { objectIn } from "./field-encoding.ts";
-import { fieldsOf, IndexEntries } from "./index-entries.ts";
-import { covers, indexListIn, putIndexList, type FieldIndex } from "./index-list.ts";
+import { entriesIn, fieldsOf, IndexEntries, storedFields } from "./index-entries.ts";
+import {
+  changeIndex,
+  covers,
+  indexListIn,
+  putIndexList,
+  type BlockedBuild,
+  type FieldIndex,
+} from "./index-list.ts";
 import {
   prefixOfIndex,
   progressIn,
@@ -17,12 +24,19 @@ import {
   putProgress,
   type IndexWrite,
 } from "./index-rows.ts";
-import { hasRemovedKeys, partsIn, removeFirstParts } from "./removed-keys.ts";
+import { hasRemovedKeys, partsIn, removeFirstKeys } from "./removed-keys.ts";
+import { IndexCheck } from "./strict-indexes.ts";
 
 /** These limits decide what a stored log entry does, so they never change. */
 export const sliceKeys = 128;
 export const buildBytesMax = 1 << 20;
 export const clearRowsMax = 2 * sliceKeys;
+/** A build or a sweep takes no further key after this number of `extraEntriesIn`. */
+export const extraEntriesMax = 4 * sliceKeys;
+
+/** The entries of a key beyond its first one. Only an array has some. */
+export const extraEntriesIn = (fields: string | null): number =>
+  Math.max(0, entriesIn(fields).length - 1);
 
 /** The slices that have work. */
 export function dueSlices(rows: RowReader): IndexSlice[] {
@@ -40,7 +54,9 @@ export function nextToBuild(rows: RowReader): FieldIndex | undefined {
     const { entries, skipped } = progressIn(rows, id);
     return entries + skipped;
   };
-  const unfinished = indexListIn(rows).indexes.filter(({ isReady }) => !isReady);
+  const unfinished = indexListIn(rows).indexes.filter(
+    ({ isReady, blocked }) => !isReady && blocked === undefined,
+  );
   return unfinished.sort((a, b) => sizeOf(a) - sizeOf(b))[0];
 }
 
@@ -65,24 +81,37 @@ export function rowsToBuild(
   return { found, isLast: true };
 }
 
+/** The build of a strict index stops before a value that a write could not have stored. */
 function build(write: IndexWrite): number {
   const { rows } = write;
   const built = nextToBuild(rows);
   if (built === undefined) return 0;
   const { found, isLast } = rowsToBuild(rows, built);
   const entries = new IndexEntries(write, built.id);
-  for (const { key, value } of found)
-    if (covers(built, key)) entries.set(key, fieldsOf(built, objectIn(value)));
-  const changed = entries.finish();
-  const after = isLast ? null : (found.at(-1)?.key ?? null);
-  putProgress(write, built.id, { ...progressIn(rows, built.id), after });
-  if (isLast) {
-    const list = indexListIn(rows);
-    const indexes = list.indexes.map((each) =>
-      each.id === built.id ? { ...each, isReady: true } : each,
-    );
-    putIndexList(write, { ...list, indexes });
+  const check = built.isStrict ? new IndexCheck(rows, built, new Set()) : null;
+  let blocked: BlockedBuild | undefined;
+  let [passed, extraEntries] = [0, 0];
+  for (const { key, value } of found) {
+    if (covers(built, key)) {
+      const object = objectIn(value);
+      const violation = check?.rejectionOf({ key, value, object })?.violation;
+      if (violation !== undefined) {
+        blocked = { key, holder: violation.holder ?? undefined };
+        break;
+      }
+      const fields = fieldsOf(built, object);
+      entries.set(key, fields);
+      extraEntries += extraEntriesIn(fields);
+    }
+    passed++;
+    if (extraEntries >= extraEntriesMax) break;
   }
+  const changed = entries.finish();
+  const progress = progressIn(rows, built.id);
+  const isReady = isLast && passed === found.length;
+  const after = isReady ? null : (found[passed - 1]?.key ?? progress.after);
+  putProgress(write, built.id, { ...progress, after });
+  if (isReady || blocked !== undefined) changeIndex(write, built.id, { isReady, blocked });
   return Math.max(sliceKeys, changed);
 }
 
@@ -100,19 +129,32 @@ export function partsToSweep(rows: RowReader): (readonly string[])[] {
   return parts;
 }
 
+/** The first of `keys` that one slice sweeps. It reads back rows only for indexes of arrays. */
+export function keysToSweep(rows: RowReader, keys: readonly string[]): readonly string[] {
+  const ofArrays = indexListIn(rows).indexes.filter((each) => arrayFieldOf(each) >= 0);
+  let extraEntries = 0;
+  for (const [at, key] of keys.entries()) {
+    for (const each of ofArrays)
+      if (covers(each, key)) extraEntries += extraEntriesIn(storedFields(rows, each.id, key));
+    if (extraEntries >= extraEntriesMax) return keys.slice(0, at + 1);
+  }
+  return keys;
+}
+
 function sweep(write: IndexWrite): number {
   const { rows } = write;
   const parts = partsToSweep(rows);
   if (parts.length === 0) return 0;
+  const keys = keysToSweep(rows, parts.flat());
   // If a key exists again, its put has replaced its entries.
-  const missing = parts.flat().filter((key) => rows.revisions(key) === null);
+  const missing = keys.filter((key) => rows.revisions(key) === null);
   let changed = parts.length;
   for (const fieldIndex of indexListIn(rows).indexes) {
     const entries = new IndexEntries(write, fieldIndex.id);
     for (const key of missing) if (covers(fieldIndex, key)) entries.set(key, null);
     changed += entries.finish();
   }
-  removeFirstParts(write, parts.length);
+  removeFirstKeys(write, parts, keys.length);
   return changed;
 }
 

@@ -10,6 +10,7 @@
  * | `moveJob`: `renew` | taken | taken, with a new lease |
  * | `back` | taken | due after a pause. Without a try left, as `fail` |
  * | `untried` | taken | due first, or after a delay, with its attempt |
+ * | `withhold` | taken | due after a delay, with its attempt, and marked until the next take |
  * | `suspend` | taken | due at a date or with further records of steps, with its attempt |
  * | `fail` | taken | the queue of failed jobs, or its `keysIfFailed` |
  * | `expire` | due, after its last lease | as `fail` |
@@ -81,7 +82,7 @@ import { appendLine, endOfPages, lineOf, removePages, StepPages } from "./step-p
 import { endWithResult, reportToParent } from "./step-records.ts";
 import { isLeased, revokeEndedLeases } from "./taken-jobs.ts";
 
-/** What an operation on jobs reads and changes. Successive operations on jobs in a transaction get the same object. */
+/** The rows on which an operation on jobs runs, and the revision of its changes. Successive operations on jobs in a transaction share this object. */
 export interface JobScope {
   readonly rows: Rows;
   readonly revision: Index;
@@ -317,7 +318,7 @@ export function destinationOf(
     };
   };
   const marked = (next: JobState): JobState =>
-    move.isSuspect === true ? suspectState(next, kind !== "untried") : next;
+    move.isSuspect === true ? suspectState(next, kind !== "untried" && kind !== "withhold") : next;
   const failing = { queue, priority, clocks };
   switch (kind) {
     case "renew":
@@ -325,6 +326,8 @@ export function destinationOf(
     case "untried":
       if (ms) return after(ms, marked(untriedState(state)));
       return { queue, lane, dueMs: "first", state: marked(untriedState(state)) };
+    case "withhold":
+      return after(ms ?? 0, { ...marked(untriedState(state)), isWithheld: true });
     case "back":
     case "fail":
       if (kind === "fail" || isUsedUp(state))
@@ -400,11 +403,8 @@ function moveJob(scope: JobScope, operation: MoveJobOperation): TransactionOpera
   const job = jobs.withToken(isRetry ? failedQueue(queue) : queue, token);
   if (job === null || (isRetry && jobs.has(queue, job.id)))
     return { op, isMoved: false, token: null };
-  const to = apartIfSuspended(
-    destinationOf(job, operation, { logMs: rows.timeMs, wallMs }),
-    job,
-    move,
-  );
+  const wanted = destinationOf(job, operation, { logMs: rows.timeMs, wallMs });
+  const to = apartIfSuspended(unlessRejected(rows, job, wanted), job, move);
   const hasFailed = "keys" in to || to.queue !== queue;
   if (hasFailed) rows.jobEnded?.(queue, "failed");
   if ("keys" in to) {
@@ -440,6 +440,14 @@ function placeOf(rows: Rows, id: string, to: Placing & { readonly queue: string 
   const [first = ""] = jobs.first(queue, { start: lane, end: `${lane}:` }, 1);
   const firstMs = Math.min(nowMs, partsOfToken(first)?.dueMs ?? nowMs);
   return { queue, lane, dueMs: Math.max(0, firstMs - 1), ordinal: 0, id };
+}
+
+/** If a strict index rejects the value in one of its `keysIfFailed`, the job moves to the queue of failed jobs instead. */
+function unlessRejected(rows: Rows, job: Job, to: Destination): Destination {
+  if (!("keys" in to) || rows.checks === undefined) return to;
+  const value = jobsIn(rows).valueOf(job);
+  if (rows.checks.rejectionOf(new Map(to.keys.map((key) => [key, { value }]))) === null) return to;
+  return { queue: failedQueue(job.queue), lane: "", dueMs: rows.timeMs, state: to.state };
 }
 
 function failIntoKeys(

@@ -25,7 +25,7 @@ export interface TokenRange {
 }
 
 interface OrderNode {
-  /** Of an inner node: the bounds. */
+  /** A leaf has the tokens of jobs here. An inner node has the lower bound of the tokens below each child. */
   tokens: string[];
   /** Null in a leaf. */
   children: number[] | null;

@@ -4,7 +4,7 @@ import { must } from "../../base/assert.ts";
 import { dueKey, jobValueKey } from "../commands/job-rows.ts";
 import type { Row } from "../commands/row.ts";
 import type { TokenRange } from "./job-order.ts";
-import { recordKeyOf, type Job, type QueuedJob } from "./job-record.ts";
+import { isRefill, recordKeyOf, refilledJob, type Job, type QueuedJob } from "./job-record.ts";
 import type { Jobs } from "./job-table.ts";
 import type { JobReader } from "./stored-jobs.ts";
 
@@ -49,7 +49,7 @@ export class JobOverlay implements Jobs {
     return this.#unlessDeleted(job) === job;
   }
 
-  /** Of the stored jobs, only the first one is read. */
+  /** Returns all matching ids that this overlay has added or moved, but only the first matching id of the unchanged jobs. */
   idsWith(queue: string, prefix: string): string[] {
     const start = recordKeyOf(queue, prefix);
     const ids = [...this.#jobs].flatMap(([key, job]) =>
@@ -103,7 +103,10 @@ export class JobOverlay implements Jobs {
     for (const [before, after] of this.changes) {
       const { queue, id, token } = must(before ?? after, "a change has a job");
       const stored = jobs.find(queue, id) ?? (before && jobs.withToken(queue, token));
-      if (stored !== null || after !== null) jobs.change(stored, after);
+      if (after?.value && isRefill(before, after)) {
+        const content = { value: after.value, contentType: after.contentType };
+        if (stored !== null) jobs.change(stored, refilledJob(stored, content, after.revision));
+      } else if (stored !== null || after !== null) jobs.change(stored, after);
     }
   }
 }

@@ -91,6 +91,10 @@ export function jobAt(
 export const refilledJob = (job: Job, { value, contentType }: JobContent, revision: Index): Job =>
   movedJob({ ...job, value, valueBytes: value.length, contentType }, job, revision);
 
+/** Whether `after` is a `refilledJob` of this very object `before`. Two reads of one record may give different objects. */
+export const isRefill = (before: Job | null, after: Job | null): boolean =>
+  before?.token === after?.token && before?.stateBytes === after?.stateBytes;
+
 type JobContent = Pick<Row, "value" | "contentType">;
 
 export const newJob = (

@@ -36,6 +36,7 @@ import { JobOverlay } from "./job-overlay.ts";
 import {
   encodeRecord,
   inlineBytesMax,
+  isRefill,
   largeValueKeyOf,
   movedJob,
   newJob,
@@ -91,8 +92,7 @@ export class JobTable extends StoredJobs implements Jobs {
 
   change(before: Job | null, after: Job | null): void {
     // A new value is no move, so no observer learns of it.
-    const isRefill = before?.token === after?.token && before?.stateBytes === after?.stateBytes;
-    if (isRefill) return this.#store(before, after);
+    if (isRefill(before, after)) return this.#store(before, after);
     this.#options.observer.change(before, after);
     if (before !== null) this.#jobGroups.afterRemoval(before);
     if (after !== null) this.#jobGroups.afterPut(after);

@@ -164,7 +164,7 @@ export function endOfPages(rows: RowReader, queue: string, id: string): PagesEnd
   return { queue, id, count, last };
 }
 
-/** The last `nth` in a page or a line. Null if it has none. */
+/** Returns the position `nth` of the last record in `lines` that has this field. Returns null if no record has the field. */
 export function nthIn(lines: Uint8Array): number | null {
   const bytes = bufferOf(lines);
   const at = bytes.lastIndexOf(nthField) + nthField.length;

@@ -76,7 +76,7 @@ export class StoredJobs implements JobReader {
   withToken(queue: string, token: string): Job | null {
     const job = this.find(queue, token.slice(token.indexOf("-") + 1));
     if (job !== null) return job.token === token ? job : null;
-    // A job from before the hints has none.
+    // The oldest releases stored no hint for a job, so `find` misses such a job until the migration reaches it.
     return this.#mayHaveKeys ? jobInKeys(this.#rows, queue, token) : null;
   }
 

@@ -61,7 +61,7 @@ function executeOn(
   rows.timeMs = timeMs;
   if (command.op === "expire") {
     const swept = command.keys === undefined ? rules.sweepRequests(requests, timeMs) : 0;
-    const expired = expire(rows, command);
+    const expired = expire(rows, command, revision);
     return swept === 0 ? expired : { ...expired, requests: swept };
   }
   if (command.op === "once") return executeKeyed(rows, requests, { command, entry, rules });
@@ -101,8 +101,12 @@ function failedAfterLarge(
 const isTooLarge = (result: BatchedResult): result is FailedResult =>
   result.op === "failed" && "reason" in result.why && result.why.reason === "resultsTooLarge";
 
-/** A put with a time to live can fail if `Rules.deadlinesMax` is finite. */
-function putWithTtl(rows: Rows, command: PutCommand, execution: PlainExecution): CommandResult {
+/** A put can fail under a strict index, and with a time to live if `Rules.deadlinesMax` is finite. */
+function putInTransaction(
+  rows: Rows,
+  command: PutCommand,
+  execution: PlainExecution,
+): CommandResult {
   const { revision, rules } = execution;
   const done = transact(rows, transactionOf([], command), {
     revision,
@@ -139,7 +143,8 @@ export function executePlain(
   const { revision, isOnce, rules } = execution;
   switch (command.op) {
     case "put":
-      if (command.ttlMs !== undefined) return putWithTtl(rows, command, execution);
+      if (command.ttlMs !== undefined || rows.checks?.covers(command.key) === true)
+        return putInTransaction(rows, command, execution);
       return { op: "put", created: rows.put(command, revision) === null, revision };
     case "delete":
       return { op: "delete", deleted: rows.remove(command.key) === null ? 0 : 1, revision };

@@ -5,18 +5,26 @@
 
 import { namedKeysMax, type ExpireCommand, type ExpiredResult } from "../commands/command.ts";
 import { isOverdue, type Moment } from "../commands/dates.ts";
+import { objectIn } from "../indexes/field-encoding.ts";
+import { covers, type FieldIndex } from "../indexes/index-list.ts";
+import { claimPrefixesOf, holdersAt, isClaimPrefix } from "../indexes/strict-indexes.ts";
 import { expiredPerEntry } from "../rows/deadlines.ts";
 import { heldDatesKey, leaseOfKey } from "../rows/hidden-rows.ts";
+import type { Index } from "../../raft/entry.ts";
+import { isHeadKey, streamOfKey } from "../streams/stream-rows.ts";
+import { sweepKey, sweepLater, sweepStreams } from "../streams/stream-sweep.ts";
 import type { Need } from "../port/prefetch.ts";
 import type { RowReader, Rows, RowState } from "../rows/rows.ts";
 
 /** Deletes overdue rows until `expiredPerEntry` is reached. A lease is deleted together with all its keys. */
-export function expire(rows: Rows, command: ExpireCommand): ExpiredResult {
+export function expire(rows: Rows, command: ExpireCommand, revision: Index): ExpiredResult {
   const wallMs = command.wallMs === undefined || areDatesHeld(rows) ? undefined : command.wallMs;
   const now = { timeMs: rows.timeMs, wallMs };
+  const named = command.keys && withHolders(rows, command.keys);
   const overdue =
-    command.keys?.filter((key) => isOverdue(deadlineOf(rows, key), now)) ?? earliest(rows, now);
+    named?.filter((key) => isOverdue(deadlineOf(rows, key), now)) ?? earliest(rows, now);
   const keys: string[] = [];
+  let swept = 0;
   for (const next of overdue) {
     const lease = leaseOfKey(next);
     const leased = lease === null ? [] : rows.leased.keysOf(lease);
@@ -24,9 +32,33 @@ export function expire(rows: Rows, command: ExpireCommand): ExpiredResult {
       rows.remove(key, "expire");
       keys.push(key);
     }
-    if (keys.length >= expiredPerEntry) break;
+    if (isHeadKey(next)) sweepLater(rows, streamOfKey(next) ?? "", revision);
+    if (next === sweepKey) swept += sweepStreams(rows, revision);
+    if (keys.length + swept >= expiredPerEntry) break;
   }
   return { op: "expired", keys };
+}
+
+/** The name of a claim in a unique index stands for its holders (`../indexes/strict-indexes.ts`). */
+function withHolders(rows: RowReader, names: readonly string[]): readonly string[] {
+  if (!names.some(isClaimPrefix)) return names;
+  return [
+    ...new Set(names.flatMap((name) => (isClaimPrefix(name) ? holdersAt(rows, name) : name))),
+  ];
+}
+
+/** The claims of the values that a request may store, for the keys of an `expire`. */
+export function namedClaimsIn(needs: readonly Need[], indexes: readonly FieldIndex[]): string[] {
+  const claims = new Set<string>();
+  for (const need of needs) {
+    if (need.kind !== "key" || typeof need.use === "string" || need.use.value === undefined)
+      continue;
+    const covering = indexes.filter((each) => each.unique === true && covers(each, need.key));
+    const object = covering.length === 0 ? null : objectIn(need.use.value);
+    for (const each of covering)
+      for (const prefix of claimPrefixesOf(each, object)) claims.add(prefix);
+  }
+  return [...claims];
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import type { Row } from "../commands/row.ts";
 import { objectIn } from "../indexes/field-encoding.ts";
-import { fieldsOf, skippedFields, storedFields } from "../indexes/index-entries.ts";
+import { entriesIn, fieldsOf, storedFields } from "../indexes/index-entries.ts";
 import { covers, indexListIn } from "../indexes/index-list.ts";
 import { backKey, entryKey } from "../indexes/index-rows.ts";
 import type { RowReader } from "../rows/rows.ts";
@@ -39,6 +39,9 @@ export function indexGrowthOf(
 
 function sizeOf(id: number, key: string, fields: string | null): number {
   if (fields === null) return 0;
-  const entryBytes = fields === skippedFields ? 0 : keySize(entryKey(id, fields, key));
+  const entryBytes = entriesIn(fields).reduce(
+    (sum, each) => sum + keySize(entryKey(id, each, key)),
+    0,
+  );
   return keySize(backKey(id, key) + fields) + entryBytes;
 }

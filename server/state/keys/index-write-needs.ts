@@ -3,9 +3,10 @@
  *
  * | command | stages |
  * |---|---|
- * | put | the key and its back rows; the old and the new entries |
+ * | put | the key and its back rows; the old and the new entries; the holders of its claims |
+ * | `expire` of a claim | its entries; their keys |
  * | removal | the ends of the queue; the place of its next part |
- * | build | the progress; the next keys; their back rows; their entries |
+ * | build | the progress; the next keys; their back rows; their entries; the holders of their claims |
  * | sweep | the ends of the queue; its first parts; their keys and back rows; their entries |
  * | clear | the progress; the next rows; the neighbours of the last row |
  *
@@ -14,18 +15,19 @@
  */
 
 import { Buffer } from "node:buffer";
-import type { FieldIndexCommand } from "../commands/field-index.ts";
+import { arrayFieldOf, indexElementsMax, type FieldIndexCommand } from "../commands/field-index.ts";
 import { afterKey, prefixRange, type KeyRange } from "../commands/key-range.ts";
 import { noBytes } from "../commands/row.ts";
 import type { KeyNeed, Need, PlannedRow, RangeNeed, Stages, StagesNeed } from "../port/prefetch.ts";
 import { firstKeysIn, type RowReader } from "../rows/rows.ts";
 import { objectIn } from "../indexes/field-encoding.ts";
-import { fieldsOf, skippedFields, storedFields } from "../indexes/index-entries.ts";
+import { entriesOnlyIn, fieldsOf, storedFields } from "../indexes/index-entries.ts";
 import { covers, indexListIn, type FieldIndex } from "../indexes/index-list.ts";
 import {
   backKey,
   entriesPrefix,
   entryKey,
+  idOfEntry,
   indexListKey,
   prefixOfIndex,
   progressKey,
@@ -34,12 +36,16 @@ import { partKey, queueEndsIn, removedQueueKey } from "../indexes/removed-keys.t
 import {
   buildBytesMax,
   clearRowsMax,
+  extraEntriesIn,
+  extraEntriesMax,
+  keysToSweep,
   nextToBuild,
   partsToSweep,
   rangeLeft,
   rowsToBuild,
   sliceKeys,
 } from "../indexes/slices.ts";
+import { claimPrefixesOf, holdersAt, isClaimPrefix } from "../indexes/strict-indexes.ts";
 
 const keyNeed = (key: string, use: KeyNeed["use"]): KeyNeed => ({ kind: "key", key, use });
 const changedRange = (range: KeyRange, limit: number): RangeNeed => ({
@@ -56,18 +62,42 @@ const progressNeed = (id: number): KeyNeed => keyNeed(progressKey(id), anyRow);
 /** Adds the rows of `indexes` to the needs of a command for keys. It parses no value. */
 export function withIndexNeeds(needs: readonly Need[], indexes: readonly FieldIndex[]): Need[] {
   const all = needs.map((need): Need => {
-    if (need.kind !== "key" || typeof need.use === "string") return need;
+    if (need.kind !== "key") return need;
     const { key, use } = need;
-    if (!indexes.some((each) => covers(each, key))) return need;
-    return { kind: "stages", rowCount: 3, isEarly: true, stages: (rows) => put(rows, key, use) };
+    if (isClaimPrefix(key)) return earlyNeed(2, (rows) => expireHolders(rows, key));
+    if (typeof use === "string" || !indexes.some((each) => covers(each, key))) return need;
+    return earlyNeed(rowCountOfPut(indexes, key, use), (rows) => put(rows, key, use));
   });
   if (needs.some((need) => mayRemove(need, indexes))) all.push(removalNeed);
   return all;
 }
 
+const earlyNeed = (rowCount: number, stages: StagesNeed["stages"]): StagesNeed => ({
+  kind: "stages",
+  rowCount,
+  isEarly: true,
+  stages,
+});
+
+/** An element of an array has about this many bytes, or more. */
+const elementBytes = 8;
+
+function rowCountOfPut(
+  indexes: readonly FieldIndex[],
+  key: string,
+  { valueBytes }: PlannedRow,
+): number {
+  const hasArray = indexes.some(
+    (each) => each.isStrict && arrayFieldOf(each) >= 0 && covers(each, key),
+  );
+  return 3 + (hasArray ? Math.min(indexElementsMax, Math.floor(valueBytes / elementBytes)) : 0);
+}
+
 function mayRemove(need: Need, indexes: readonly FieldIndex[]): boolean {
   if (!("use" in need) || need.use !== "delete") return need.kind === "expiry";
-  return need.kind !== "key" || indexes.some((each) => covers(each, need.key));
+  return (
+    need.kind !== "key" || isClaimPrefix(need.key) || indexes.some((each) => covers(each, need.key))
+  );
 }
 
 const removalNeed: StagesNeed = {
@@ -80,17 +110,56 @@ const removalNeed: StagesNeed = {
   },
 };
 
-/** The back rows that the trial of a command reads (`index-growth.ts`). A trial without a put reads no back row. */
+/** The back rows that the trial of a command reads (`index-growth.ts`), and the rows of its checks. A trial without a put reads no back row. */
 export function trialNeedsOf(needs: readonly Need[], fieldIndex: FieldIndex): Need[] {
   if (!needs.some((need) => need.kind === "key" && typeof need.use !== "string")) return [];
   const backOf = (key: string): string => backKey(fieldIndex.id, key);
   return needs.flatMap((need): Need[] => {
     if (need.kind === "key" && need.use !== "read" && covers(fieldIndex, need.key))
-      return [keyNeed(backOf(need.key), "read")];
+      return [keyNeed(backOf(need.key), "read"), ...checkNeedsOf(fieldIndex, need)];
     if (need.kind !== "range" || need.use !== "delete") return [];
     const range = { start: backOf(need.range.start), end: backOf(need.range.end) };
     return [{ kind: "range", range, limit: Math.min(need.limit, sliceKeys), use: "read" }];
   });
+}
+
+function checkNeedsOf(fieldIndex: FieldIndex, { use }: KeyNeed): Need[] {
+  if (!fieldIndex.isStrict || typeof use === "string") return [];
+  const { value = noBytes } = use;
+  function* stages(rows: RowReader): Stages {
+    const claims = claimPrefixesOf(fieldIndex, objectIn(value));
+    yield [keyNeed(progressKey(fieldIndex.id), "read"), ...claims.map(claimNeed)];
+    yield claims.flatMap((claim) => holdersAt(rows, claim)).map((key) => keyNeed(key, "keys"));
+  }
+  return [earlyNeed(2, stages)];
+}
+
+/** A claim has a holder, and may have a dead entry. */
+const claimNeed = (claim: string): RangeNeed => ({
+  kind: "range",
+  range: prefixRange(claim),
+  limit: 3,
+  use: "keys",
+});
+
+function* expireHolders(rows: RowReader, claim: string): Stages {
+  yield [claimNeed(claim)];
+  yield holdersAt(rows, claim).map((key) => keyNeed(key, "delete"));
+}
+
+/** The other keys with these claims, and the rows that go if such a key is deleted. The entries of the claims must be fetched. */
+function* holders(rows: RowReader, claims: readonly string[], own: string | null): Stages {
+  const others = claims.flatMap((claim) =>
+    holdersAt(rows, claim).flatMap((key) =>
+      key === own ? [] : { id: idOfEntry(claim), key, fields: null },
+    ),
+  );
+  if (others.length === 0) return;
+  yield [...others.map(({ key }) => keyNeed(key, "keys")), ...others.map(backNeed)];
+  yield entryNeeds(
+    rows,
+    others.filter(({ key }) => rows.revisions(key) === null),
+  );
 }
 
 /** The arguments of `IndexEntries.set`, and the id of the index. */
@@ -100,11 +169,13 @@ interface EntryChange {
   readonly fields: string | null;
 }
 
+interface PutChange extends EntryChange {
+  /** See `claimPrefixesOf`. */
+  readonly claims: readonly string[];
+}
+
 const backNeed = ({ id, key, fields }: EntryChange): KeyNeed =>
   keyNeed(backKey(id, key), fields === null ? "delete" : { valueBytes: Buffer.byteLength(fields) });
-
-const hasEntry = (fields: string | null): fields is string =>
-  fields !== null && fields !== skippedFields;
 
 /** Reads the back rows of `changes`. */
 function entryNeeds(rows: RowReader, changes: readonly EntryChange[]): KeyNeed[] {
@@ -113,9 +184,10 @@ function entryNeeds(rows: RowReader, changes: readonly EntryChange[]): KeyNeed[]
   for (const { id, key, fields } of changes) {
     const before = storedFields(rows, id, key);
     if (before === fields) continue;
-    if (hasEntry(before)) needs.push(keyNeed(entryKey(id, before, key), "delete"));
-    if (hasEntry(fields)) needs.push(keyNeed(entryKey(id, fields, key), { valueBytes: 0 }));
-    if (!hasEntry(before) || !hasEntry(fields)) recounted.add(id);
+    const [removed, added] = [entriesOnlyIn(before, fields), entriesOnlyIn(fields, before)];
+    for (const each of removed) needs.push(keyNeed(entryKey(id, each, key), "delete"));
+    for (const each of added) needs.push(keyNeed(entryKey(id, each, key), { valueBytes: 0 }));
+    if (removed.length !== added.length || added.length === 0) recounted.add(id);
   }
   return [...needs, ...Array.from(recounted, progressNeed)];
 }
@@ -129,18 +201,27 @@ function* put(rows: RowReader, key: string, planned: PlannedRow): Stages {
     yield [keyNeed(key, "read")];
     value = Buffer.concat([rows.get(key)?.value ?? noBytes, value]);
   }
-  const changes = changesOfPut(indexesOf(rows, key), key, value);
-  yield [keyNeed(key, planned), ...changes.map(backNeed)];
-  yield entryNeeds(rows, changes);
+  const indexes = indexesOf(rows, key);
+  const changes = changesOfPut(indexes, key, value);
+  const unfinished = indexes.filter(({ isStrict, isReady }) => isStrict && !isReady);
+  yield [
+    keyNeed(key, planned),
+    ...changes.map(backNeed),
+    ...unfinished.map(({ id }) => progressNeed(id)),
+  ];
+  const claims = changes.flatMap((each) => each.claims);
+  yield [...entryNeeds(rows, changes), ...claims.map(claimNeed)];
+  yield* holders(rows, claims, key);
 }
 
-function changesOfPut(
-  indexes: readonly FieldIndex[],
-  key: string,
-  value: Uint8Array,
-): EntryChange[] {
+function changesOfPut(indexes: readonly FieldIndex[], key: string, value: Uint8Array): PutChange[] {
   const object = objectIn(value);
-  return indexes.map((each) => ({ id: each.id, key, fields: fieldsOf(each, object) }));
+  return indexes.map((each) => ({
+    id: each.id,
+    key,
+    fields: fieldsOf(each, object),
+    claims: claimPrefixesOf(each, object),
+  }));
 }
 
 function* build(rows: RowReader, keysMax: number): Stages {
@@ -150,16 +231,28 @@ function* build(rows: RowReader, keysMax: number): Stages {
   if (built === undefined) return;
   const range = rangeLeft(rows, built.id, built.prefix);
   yield [{ kind: "range", range, limit: sliceKeys, bytesMax: buildBytesMax, use: "read" }];
-  const changes = rowsToBuild(rows, built, Math.min(keysMax, sliceKeys)).found.flatMap(
-    ({ key, value }) => (covers(built, key) ? changesOfPut([built], key, value) : []),
-  );
+  const changes: PutChange[] = [];
+  let extraEntries = 0;
+  for (const { key, value } of rowsToBuild(rows, built, Math.min(keysMax, sliceKeys)).found) {
+    if (!covers(built, key) || extraEntries >= extraEntriesMax) continue;
+    for (const change of changesOfPut([built], key, value)) {
+      changes.push(change);
+      extraEntries += extraEntriesIn(change.fields);
+    }
+  }
   const last = changes.at(-1);
   if (last === undefined) return;
   // The back rows are neighbours, so one scan costs less than a search for each of them.
   const [start, end] = [backKey(built.id, range.start), backKey(built.id, afterKey(last.key))];
   yield [changedRange({ start, end }, sliceKeys)];
+  const claims = changes.flatMap((each) => each.claims);
   // Many new entries shift each other between pages, up to the pages beside the first and the last entry.
-  yield [...entryNeeds(rows, changes), changedRange(prefixRange(entriesPrefix(built.id)), 1)];
+  yield [
+    ...entryNeeds(rows, changes),
+    changedRange(prefixRange(entriesPrefix(built.id)), 1),
+    ...claims.map(claimNeed),
+  ];
+  yield* holders(rows, claims, null);
 }
 
 function* sweep(rows: RowReader, keysMax: number): Stages {
@@ -171,7 +264,11 @@ function* sweep(rows: RowReader, keysMax: number): Stages {
     indexesOf(rows, key).map(({ id }) => ({ id, key, fields: null })),
   );
   yield [...keys.map((key) => keyNeed(key, "keys")), ...changes.map(backNeed)];
-  yield entryNeeds(rows, changes);
+  const swept = new Set(keysToSweep(rows, keys));
+  yield entryNeeds(
+    rows,
+    changes.filter(({ key }) => swept.has(key)),
+  );
 }
 
 function* clear(rows: RowReader): Stages {

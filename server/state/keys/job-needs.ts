@@ -145,6 +145,8 @@ const placeNeed = (key: string): PlainNeed =>
 
 /** A row of this size may split its page. */
 const grownRow = { valueBytes: inlineBytesMax };
+/** A full node of the order has about this size if its jobs have long ids. */
+const grownNode = { valueBytes: 8 << 10 };
 const largeRow = { valueBytes: valueBytesMax };
 const smallRow = { valueBytes: 200 };
 
@@ -166,7 +168,7 @@ class JobStages {
   }
 
   *of(works: readonly JobWork[]): Stages {
-    yield [keyNeed(migrationKey, "read")];
+    yield [keyNeed(migrationKey, "read"), ...works.flatMap(needsOfListedQueues)];
     this.#mayHaveKeys = isMigrating(this.#rows);
     // The jobs of a queue share most nodes of its order.
     const named = new Map<string, Set<KeyNeed["use"]>>();
@@ -371,7 +373,6 @@ class JobStages {
   /** Only a deletion has jobs in a range that is wider than a queue. */
   *#range({ range, limit, use, reverse }: RangeNeed): Stages {
     const own = duePrefixOf(range);
-    if (own === null) yield [rangeNeed(listedQueuesIn(range), limit, "delete")];
     const prefixes: string[] = own === null ? [] : [own];
     if (own === null)
       for (const prefix of prefixesIn(this.#rows, range)) if (prefixes.push(prefix) > limit) break;
@@ -441,7 +442,7 @@ class JobStages {
       needs.push(keyNeed(stepsCountKey(queue), "read"), ...needsOfSettings(queue));
     }
     yield needs;
-    yield* this.#path(queue, token, grownRow, "delete");
+    yield* this.#path(queue, token, grownNode, "delete");
   }
 
   *#path(queue: string, token: string, ...uses: KeyNeed["use"][]): Stages {
@@ -468,6 +469,12 @@ class JobStages {
     return tokens.slice(0, search.count);
   }
 }
+
+/** These rows belong to the first stage, so the deletion of a range without queues needs no second stage. */
+const needsOfListedQueues = (work: JobWork): PlainNeed[] =>
+  "kind" in work && work.kind === "range" && duePrefixOf(work.range) === null
+    ? [rangeNeed(listedQueuesIn(work.range), work.limit, "delete")]
+    : [];
 
 const needsOfSettings = (queue: string): PlainNeed[] =>
   [concurrencyKey, limitKey, pausedKey, usedKey].map((keyOf) => keyNeed(keyOf(queue), "read"));

@@ -116,14 +116,19 @@ class ListMaker {
   }
 }
 
-export function count(reader: RowReader, query: CountQuery): CountResult {
+export function count(
+  reader: RowReader,
+  query: CountQuery,
+  isCounted?: (key: string) => boolean,
+): CountResult {
   const { range, limit, withJobs = false } = query;
   const effort = effortOf(query);
+  let scanned = 0;
   let found = 0;
   const options = { reverse: false, keysOnly: true, indexOnly: true, withJobs, effort };
   for (const { key } of reader.scan(range, options)) {
-    if (found === limit) return { type: "count", count: found, rest: { ...range, start: key } };
-    found++;
+    if (scanned++ === limit) return { type: "count", count: found, rest: { ...range, start: key } };
+    if (isCounted?.(key) ?? true) found++;
   }
   const { endedAt } = effort;
   const rest = endedAt === null ? null : rangeBehind(range, endedAt, false);

@@ -41,6 +41,9 @@ import {
 } from "./row-sizes.ts";
 import { Overlay, type RowReader, type RowState, type Rows } from "../rows/rows.ts";
 import { requestBytes, requestKnownMs, shortRequestKeptMs } from "../port/stored-requests.ts";
+import { indexListIn } from "../indexes/index-list.ts";
+import { checksOf } from "../indexes/strict-indexes.ts";
+import { isHeadKey } from "../streams/stream-rows.ts";
 import { indexGrowthOf } from "./index-growth.ts";
 
 /**
@@ -253,6 +256,9 @@ class Trial {
     // A job frees its space only after its last step. Its children are new jobs.
     const has = (op: TransactionOperation["op"]) => this.#done.some((each) => each.op === op);
     if (has("appendStep") && !has("putJob")) return "neutral";
+    // Readers wait until a stream is closed, and its deletion frees space only later.
+    const isOnStreams = this.#done.length > 0 && this.#done.every(addsNoMessage);
+    if (isOnStreams && !changes.createdKeys.some(isHeadKey)) return "upkeep";
     // An export may precede the deletion that frees space.
     if (has("keepJobHistory")) return "neutral";
     if (rowGrowth > 0) return purposeOfGrowth(changes, rowGrowth);
@@ -269,6 +275,9 @@ class Trial {
     return deletes || isOnLeases ? "neutral" : "overwrites";
   }
 }
+
+const addsNoMessage = (operation: TransactionOperation): boolean =>
+  operation.op === "stream" && operation.value.length === 0;
 
 /** The purpose of a write whose rows are larger than those that it replaces. */
 function purposeOfGrowth(changes: SizeChanges, rowGrowth: number): WritePurpose {
@@ -368,6 +377,7 @@ function mostBytesOf(operation: TransactionOperation): number {
   switch (operation.op) {
     case "put":
       return rowSize(operation);
+    case "stream":
     case "append":
     case "join":
     case "setValue":
@@ -402,6 +412,10 @@ function unchangeable(rows: RowState): Rows {
     revisions: (key) => rows.revisions(key),
     get: (key) => rows.get(key),
     scan: (range, options) => rows.scan(range, options),
+    // The entries of a chain must not share the limit of one entry.
+    get checks() {
+      return checksOf(rows, indexListIn(rows).indexes);
+    },
     deadlines: rows.deadlines,
     leased: rows.leased,
     timeMs: rows.timeMs,

@@ -1,10 +1,11 @@
 /** Wakes the requests that wait for jobs, because no watch has the records of jobs. Nothing here is replicated. */
 
-/** What one entry has done to the jobs of a queue. */
+/** A summary of the changes that one log entry has made to the jobs of a queue. */
 export interface QueueNews {
   readonly queue: string;
-  /** The earliest time at which it has placed a job, on each clock. Infinity if there is none. */
+  /** The earliest due time of the jobs that the entry has added or moved, on the clock of the log. Infinity if no such job uses this clock. */
   logMs: number;
+  /** The earliest due time of the jobs that the entry has added or moved, on the wall clock. Infinity if no such job uses this clock. */
   wallMs: number;
   /** A job has moved or ended, so a place may be free. */
   hasMoved: boolean;

@@ -4,6 +4,7 @@
  * no control character of a value may reach the terminal.
  */
 
+import { stringifyJson } from "../../../client/wire/users-json.ts";
 import { textIfUtf8 } from "./json-row.ts";
 
 /**
@@ -61,9 +62,14 @@ export function renderLine(text: string): string {
   return text.replace(unprintableAll, escapeCharacter);
 }
 
+/** Text that keeps its lines and tabs. Bytes that are not text are quoted. */
+export function renderText(bytes: Uint8Array): string {
+  return textIfUtf8(bytes)?.replace(/[^\n\t]+/g, renderLine) ?? quoteBytes(bytes);
+}
+
 /** JSON in one line. Characters that must not reach a terminal are escaped. */
 export function jsonLine(value: unknown): string {
-  return JSON.stringify(value).replace(unprintableAll, (character) =>
+  return stringifyJson(value).replace(unprintableAll, (character) =>
     character
       .split("")
       .map((unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`)

@@ -19,6 +19,10 @@ import {
   type TtlWord,
 } from "./deadline.ts";
 import { endReading, Fields, reading } from "./json-fields.ts";
+import { dueKey, partsOfToken } from "../../state/commands/job-rows.ts";
+import { readStreamJson, streamResultJson } from "./stream-json.ts";
+import { readListCondition } from "./list-condition.ts";
+import { listedKeysMax } from "../../state/commands/list-state.ts";
 import { unreachable } from "../../base/assert.ts";
 import { backwardsProblem, rangeOf, type RowSelection } from "../options.ts";
 import {
@@ -60,6 +64,10 @@ export function readTransactionWith<Operation>(
   const conditions = fields
     .list("if", conditionsMax)
     .map((part, at) => readCondition(new Fields(part, fields.path(`if[${at}]`))));
+  let listed = 0;
+  for (const each of conditions) if (each.kind === "unchanged") listed += each.list.count;
+  if (listed > listedKeysMax)
+    fields.fail("if", `has lists of ${listed} keys; use at most ${listedKeysMax}`, "too_large");
   const then = side("then");
   const otherwise = side("else");
   fields.end();
@@ -72,6 +80,8 @@ const conditionKinds = ["revision", "createRevision", "exists", "value"] as cons
 const queueKinds = ["lock", "election"] as const;
 
 function readCondition(fields: Fields): TransactionCondition {
+  if (fields.has("unchanged")) return readListCondition(fields);
+  if (fields.has("queue")) return readJobCondition(fields);
   const queue = queueKinds.find((kind) => fields.has(kind));
   if (queue !== undefined) return readHolder(fields, queue);
   const key = fields.key();
@@ -87,6 +97,17 @@ function readCondition(fields: Fields): TransactionCondition {
   const condition = readComparison(fields, kind, { key, not });
   fields.end();
   return condition;
+}
+
+/** A job of the queue has this token. */
+function readJobCondition(fields: Fields): TransactionCondition {
+  const [queue, token] = [fields.text("queue"), fields.text("token")];
+  const problem = queueNameProblem(queue);
+  if (problem !== null) fields.fail("queue", problem);
+  if (partsOfToken(token) === null) fields.wrong("token", "the `token` of the job");
+  const not = fields.boolean("not", false);
+  fields.end();
+  return { kind: "exists", key: dueKey(queue, token), not };
 }
 
 function readHolder(fields: Fields, kind: (typeof queueKinds)[number]): TransactionCondition {
@@ -125,7 +146,7 @@ function readComparison(
 }
 
 const operationNames =
-  "put, get, delete, deleteRange, range, incr, max, min, append, touch, addJob, finishJob, putStep";
+  "put, get, delete, deleteRange, range, incr, max, min, append, touch, addJob, finishJob, putStep, createStream, appendStream, restartStream, deleteStream";
 
 export function readTransactionOperation(json: unknown, path: string): TransactionOperation {
   const fields = new Fields(json, path);
@@ -142,6 +163,11 @@ function operationIn(fields: Fields): TransactionOperation {
     case "get":
     case "delete":
       return { op, key: fields.key() };
+    case "createStream":
+    case "appendStream":
+    case "restartStream":
+    case "deleteStream":
+      return readStreamJson(fields, op);
     case "deleteRange": {
       const range = readDeletedRange(fields);
       const limit = fields.has("limit") ? fields.count("limit", limits) : null;
@@ -294,6 +320,8 @@ export function resultJson(result: TransactionOperationResult): unknown {
     case "nextJobs":
     case "moveJob":
       return { ...result, op: undefined };
+    case "stream":
+      return streamResultJson(result);
     case "putJob":
       return { added: result.isAdded };
     case "finishJob":

@@ -14,6 +14,7 @@ import {
   scheduleLane,
 } from "../../../server/state/commands/job-rows.ts";
 import { encodeSeriesCommand } from "../../../server/state/commands/series-codec.ts";
+import { streamOperation } from "../../../server/state/commands/stream.ts";
 import { prefixRange } from "../../../server/state/commands/key-range.ts";
 import {
   transactionOf,
@@ -104,6 +105,7 @@ export class DrawnStore {
       this.#writeLock();
       this.#writeJob();
       this.#writeSeries();
+      this.#writeStream();
       this.#writeIndex();
       this.#writeRequest();
       for (let at = 0; at < 3; at++) this.#writeKey();
@@ -203,6 +205,21 @@ export class DrawnStore {
       return this.#runOnAll(framedFor("series", encodeSeriesCommand(command)));
     for (const [shard, values] of Map.groupBy(command.values, ({ name }) => this.#shardOf(name)))
       shard.run(framedFor("series", encodeSeriesCommand({ ...command, values })));
+  }
+
+  /** No entry sweeps, so the rows of deleted and restarted streams are still there. The names of locks serve for streams too. */
+  #writeStream(): void {
+    const [random, name] = [this.#random, this.#random.pick(lockNames)];
+    const producer = { id: `p${this.#count++}`, epoch: 0, seq: 0 };
+    const append = { ...streamOperation(name, "write"), value: utf8Bytes(producer.id) };
+    const operation = random.pick<TransactionOperation>([
+      { ...append, producer },
+      { ...append, idleMs: this.#ttlMs() },
+      { ...append, keepMs: this.#ttlMs(), dateMs: firstDateMs + this.#ttlMs() },
+      { ...streamOperation(name, "restart"), owner: "step" },
+      streamOperation(name, "delete"),
+    ]);
+    this.#shardOf(name).run(written(operation));
   }
 
   #writeIndex(): void {

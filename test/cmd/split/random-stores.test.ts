@@ -6,7 +6,12 @@ import * as assert from "uvu/assert";
 import { hiddenRules } from "../../../cmd/split/hidden-rules.ts";
 import { must } from "../../../server/base/assert.ts";
 import { configuration } from "../../../server/raft/configuration.ts";
-import { index } from "../../../server/raft/entry.ts";
+import { index, nodeId } from "../../../server/raft/entry.ts";
+import { frameCommand, machineNumbers } from "../../../server/state/commands/command-header.ts";
+import {
+  encodeIndexCommand,
+  type FieldIndexDefinition,
+} from "../../../server/state/commands/field-index.ts";
 import { indexListKey, textOf } from "../../../server/state/indexes/index-rows.ts";
 import { requestKnownMs } from "../../../server/state/port/stored-requests.ts";
 import { isHidden } from "../../../server/state/rows/hidden-rows.ts";
@@ -131,7 +136,7 @@ test("the rules are the hidden prefixes in the source", () => {
 });
 
 scopedTest("a hidden row without a rule is a problem", async (scope) => {
-  for (const key of ["\0stream/a", "\0series-more", "\0queue/semaphore/a\0f", "\0constructor"]) {
+  for (const key of ["\0later/a", "\0series-more", "\0queue/semaphore/a\0f", "\0constructor"]) {
     const { report } = await splitFiles(scope, [shardWith(key).backUp(scope)], { shards: 2 });
     assert.match(
       report.problems.join(),
@@ -150,6 +155,22 @@ scopedTest("an unknown feature stops the split", async (scope) => {
     splitFiles(scope, [shard.backUp(scope)], { shards: 2 }),
     /needs the features later/,
   );
+});
+
+scopedTest("a unique index is a problem only if the split would divide its keys", async (scope) => {
+  const problemsOf = async (definition: Omit<FieldIndexDefinition, "flat">, shards: number) => {
+    const shard = new SourceShard();
+    const command = encodeIndexCommand({ op: "create", ...definition, flat: false });
+    shard.run(
+      frameCommand({ origin: nodeId(1), runId: 1, sequence: 1 }, command, machineNumbers.indexes),
+    );
+    return (await splitFiles(scope, [shard.backUp(scope)], { shards })).report.problems.join();
+  };
+  const byEmail = { prefix: "user/", fields: ["email"], unique: true };
+  assert.match(await problemsOf(byEmail, 2), "user/ email --unique would be on several shards");
+  assert.is(await problemsOf(byEmail, 1), "");
+  assert.is(await problemsOf({ ...byEmail, prefix: "{shop}user/" }, 2), "");
+  assert.is(await problemsOf({ prefix: "user/", fields: ["tags[]"] }, 2), "");
 });
 
 scopedTest("Deno KV moves into one shard, and is a problem with more shards", async (scope) => {

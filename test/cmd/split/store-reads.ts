@@ -31,6 +31,8 @@ import {
   tokenOfPlace,
 } from "../../../server/state/rows/hidden-rows.ts";
 import { keptLevelsIn, levelsKey } from "../../../server/state/series/series-levels.ts";
+import { headKey, streamPrefix } from "../../../server/state/streams/stream-rows.ts";
+import { sweepKey } from "../../../server/state/streams/stream-sweep.ts";
 import type { KeyValueStore } from "../../../storage/state/key-value-store.ts";
 import { framed, wholeQuery } from "../../storage/store-scene.ts";
 import {
@@ -96,6 +98,7 @@ export class StoreReads {
       leases: this.#leases(),
       locks: this.#locks(),
       series: this.#series(),
+      streams: this.#streams(),
       indexes: this.#indexes(),
       jobs: this.#jobs(),
       afterExpiry: this.#afterExpiry(),
@@ -150,6 +153,13 @@ export class StoreReads {
     });
   }
 
+  #streams(): string[][] {
+    return lockNames.map((name) => {
+      const store = this.#storeOf(name);
+      return listed(store, streamPrefix(name)).map((row) => rowText(store, row));
+    });
+  }
+
   #indexes(): unknown[] {
     for (const store of this.#stores) {
       for (let due = store.readRows(dueSlices); due.length > 0; due = store.readRows(dueSlices))
@@ -197,6 +207,14 @@ export class StoreReads {
       runIn(store, sweep, 35_000);
       while ((runIn(store, sweep) as ExpiredResult).keys.length > 0);
     }
-    return [this.#keys((_, { key }) => key), this.#leases(), this.#locks()];
+    for (const store of this.#stores) {
+      while (rowIn(store, sweepKey) !== null) runIn(store, sweep, 1);
+      assert.equal(listed(store, sweepKey), [], "the sweep has ended");
+    }
+    for (const name of lockNames) {
+      const store = this.#storeOf(name);
+      if (rowIn(store, headKey(name)) === null) assert.equal(listed(store, streamPrefix(name)), []);
+    }
+    return [this.#keys((_, { key }) => key), this.#leases(), this.#locks(), this.#streams()];
   }
 }

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { nameOfSegment } from "../../../cmd/archive/read/format.ts";
+import { fillSampleStreams, onStream } from "../../node/shards/sample-streams.ts";
 import { createKeyspaceAt } from "../keyspaces.ts";
 import { scenario } from "../scope.ts";
 import { until } from "../wait.ts";
@@ -12,12 +13,17 @@ import { archivedNode, clientOfCluster, contentOf, patienceMs } from "./scene.ts
 
 scenario("a wrong deletion is undone by a time and by a revision", async (scope) => {
   const { scene, archiver, kv } = await archivedNode(scope);
+  const assertStreams = await fillSampleStreams(kv);
   const { revision } = await kv.put("a", "1");
+  const undone = await onStream(kv, "chats/1", { value: "undone" });
   const beforeMs = await scene.reached((await kv.put("b", "2")).revision);
   await kv.delete("a");
   await scene.stop(archiver);
   assert.equal(await scene.content(`--at ${new Date(beforeMs).toISOString()}`), { a: "1", b: "2" });
-  assert.equal(await scene.content(`--revision ${revision}`), { a: "1" });
+  const early = await scene.restored(`--revision ${revision}`);
+  assert.equal(await contentOf(early.kv), { a: "1" });
+  await assertStreams(early.kv, undone);
+  await early.cluster.killAll();
   assert.equal(await scene.content(), { b: "2" });
   assert.match(
     await scene.run("archive list @"),

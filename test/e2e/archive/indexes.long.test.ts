@@ -1,4 +1,4 @@
-/** An index survives a backup, an archive and a promotion, and each copy goes on keeping it. */
+/** An index, also a unique one, survives a backup, an archive and a promotion, and each copy goes on keeping it. */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -29,6 +29,7 @@ scopedTest("each copy has the index, and keeps it", async (scope) => {
   );
   // The base of the archive is older, so its restore repeats the build.
   await rankingOf(kv).create();
+  assert.match(await scene.run("index create user/ score --unique"), /^0 /);
   writeFileSync(rows, `${JSON.stringify({ key: "user/imported", value: '{"score":700}' })}\n`);
   assert.match(await scene.run(`import ${rows}`), /^0 /);
   await kv.delete("user/599");
@@ -51,6 +52,10 @@ scopedTest("each copy has the index, and keeps it", async (scope) => {
   for (const copy of [standby, restored, (await scene.restored()).cluster]) {
     const client = clientOfCluster(scope, copy);
     assert.equal(await best(client), ["imported", "598", 600]);
+    const rejected = await usersOf(client)
+      .put("0", { score: 700 })
+      .catch((error: unknown) => error);
+    assert.match(String(rejected), "unique index");
     await usersOf(client).put("0", { score: 800 });
     await client.delete("user/imported");
     assert.equal(await best(client), ["0", "598", 599]);

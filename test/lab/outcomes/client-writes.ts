@@ -1,6 +1,7 @@
 /** A call of each function of the client that writes. Each case is named after its function. Details may follow a comma. */
 
 import { json, type Client, type Job, type Jobs, type Leadership } from "../../../client/client.ts";
+import type { Stream } from "../../../client/streams/stream.ts";
 import { object } from "../../../client/objects/object.ts";
 import { jsonOf } from "../../../client/requests/reply.ts";
 import type { Lab } from "../../../lab/simulate.ts";
@@ -52,6 +53,11 @@ const keyWrites: WriteCases = {
   "client.getAndDelete": calling((kv) => kv.getAndDelete("k")),
   "client.request": calling((kv) => kv.request({ method: "DELETE", path: "/v1/kv/k" })),
   "transaction.commit": calling((kv) => kv.txn().do({ op: "incr", key: "k" }).commit()),
+  "client.transact": calling((kv) =>
+    kv.transact(async (tx) =>
+      tx.put(numbers(kv), "k", ((await tx.get(numbers(kv), "k")) ?? 0) + 1),
+    ),
+  ),
   "typed.put": calling((kv) => numbers(kv).put("k", 2)),
   "typed.update": calling((kv) => numbers(kv).update("k", () => 2)),
   "typed.delete": calling((kv) => numbers(kv).delete("k")),
@@ -289,10 +295,25 @@ const clusterWrites: WriteCases = {
   "cluster.compact": operating((cluster) => cluster.compact()),
 };
 
+const onStream =
+  (call: (stream: Stream) => Promise<unknown>, exists = true): WriteCase =>
+  async ({ kv, lab, name }) => {
+    if (exists) await lab.kv.stream(name).create();
+    return { call: () => call(kv.stream(name)), state: () => lab.kv.stream(name).info() };
+  };
+
+const streamWrites: WriteCases = {
+  "stream.append": onStream((stream) => stream.append(1)),
+  "stream.create": onStream((stream) => stream.create(), false),
+  "stream.close": onStream((stream) => stream.close()),
+  "stream.delete": onStream((stream) => stream.delete()),
+};
+
 export const clientWrites: WriteCases = {
   ...keyWrites,
   ...lockWrites,
   ...jobWrites,
+  ...streamWrites,
   ...seriesWrites,
   ...indexWrites,
   ...objectWrites,

@@ -44,16 +44,17 @@ const withoutWrites = {
   exports:
     "connect json Client Entry KvError Refusal StepFailed TypedStore keyvStore KeyvStore openKv secondaryStorage sessionStore rateLimiter",
   client:
-    "get getMany list keys count history watch mirror leader status shards open follow keyspace shardOf txn typed jobs objects close",
+    "get getMany list keys count history watch mirror leader status shards open follow keyspace shardOf txn typed jobs stream objects close",
   index: "status list keys first count",
   typed: "index get getMany list keys count history watch mirror txn",
   transaction: "when do otherwise and",
   mirror: "get has keys subscribe reached close",
   cluster: "status members backup",
   series: "count add get list levels",
-  jobs: "adding count status get list result schedules",
+  jobs: "adding count status get list result schedules progress",
+  stream: "appending creating closing info read respond",
   addedJob: "result",
-  job: "text json step sleep waitFor children defer",
+  job: "text json step sleep waitFor children defer output progress",
   objects: "index list rows pending failed",
   keyv: "get getMany iterator on",
   sessions: "get length all",
@@ -92,6 +93,7 @@ async function publicObjects(kv: Client): Promise<Record<string, unknown>> {
     lease: await kv.lease("1d"),
     leadership: await kv.campaign("a", "v"),
     jobs: kv.jobs("mail"),
+    stream: kv.stream("s"),
     addedJob: await kv.jobs("mail").add("x"),
     job: await kv.jobs("mail").take(),
     worker: Object.fromEntries(

@@ -510,6 +510,25 @@ story("a worker of 1.4.0 gets no job with new records, and the job says why", as
   assert.match((await jobs.get("j"))?.error ?? "", "waits for a worker of 2.0");
   startWorker(jobs, handler);
   assert.is(await end(), 1);
+  const finished = await jobs.get("j");
+  assert.equal([finished?.state, finished?.error], ["finished", undefined]);
+});
+
+story("a job that is withheld from a worker of 1.4.0 keeps its own last error", async (lab) => {
+  let runs = 0;
+  const handler = async (job: ResumableJob) => {
+    if (runs++ === 0) throw new Error("the first run fails");
+    await job.waitFor("go", long);
+  };
+  const { jobs, end, waits, stop } = await start(lab, handler, { retry: [10] });
+  await waits("go");
+  await stop();
+  await jobs.signal("j", "go");
+  await post(lab, "q/next", { take: 1 });
+  assert.match((await jobs.get("j"))?.error ?? "", "waits for a worker of 2.0");
+  startWorker(jobs, handler);
+  await end();
+  assert.match((await jobs.get("j"))?.error ?? "", "the first run fails");
 });
 
 test.run();

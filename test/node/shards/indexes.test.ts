@@ -166,4 +166,38 @@ test("the error for a missing index ends with the command that creates it", asyn
   }
 });
 
+test("300 racing puts of 30 addresses leave 30 users, if the prefix has a whole shard key", async () => {
+  const spread = await ask(`PUT ${shop}/v1/indexes?prefix=member/&fields=email&unique=true`);
+  assert.match(spread.text, /400.*cross_shard.*not_applied/);
+  assert.equal(await statesOf("member/"), []);
+  const prefix = encodeURIComponent("{club}member/");
+  await ready(`prefix=${prefix}&fields=email&unique=true`);
+  const answers = await Promise.all(
+    Array.from({ length: 300 }, (_, at) =>
+      ask(`PUT ${shop}/v1/kv/${prefix}${at}`, { email: `${at % 30}@x` }),
+    ),
+  );
+  const duplicates = answers.filter(({ text }) =>
+    /"code":"duplicate".*"holder":"\{club\}member/.test(text),
+  );
+  const { count } = await done(`GET ${shop}/v1/kv?prefix=${prefix}&count`);
+  assert.equal([duplicates.length, count], [270, 30]);
+});
+
+test("an index of an array spans shards, and is blocked if one shard is", async () => {
+  const definition = "prefix=tagged/&fields=tags[]";
+  const keys = Array.from({ length: 9 }, (_, at) => `tagged/${at}`);
+  for (const key of keys) await done(`PUT ${shop}/v1/kv/${key}`, { tags: ["all", key] });
+  await done(`PUT ${shop}/v1/kv/tagged/long`, { tags: Array.from({ length: 65 }, (_, at) => at) });
+  await done(`PUT ${shop}/v1/indexes?${definition}`);
+  await until(
+    "the build is blocked",
+    60_000,
+    async () => (await statesOf("tagged/"))[0] === "blocked",
+  );
+  await done(`DELETE ${shop}/v1/kv/tagged/long`);
+  await ready(definition);
+  assert.equal(await keysOf(`${definition}&equals=["all"]&limit=2`), keys);
+});
+
 test.run();

@@ -142,6 +142,11 @@ const ofShardOne: Record<string, readonly [request: string, body?: Body]> = {
   indexes: ["GET /v1/indexes?prefix=cart/ada/"],
   indexRows: ["GET /v1/indexes/rows?prefix=cart/ada/&fields=a"],
   deleteIndex: ["DELETE /v1/indexes?prefix=cart/ada/&fields=a"],
+  createStream: ["PUT /v1/stream/cart/ada", ["a"]],
+  appendStream: ["POST /v1/stream/cart/ada", ["b"]],
+  readStream: ["GET /v1/stream/cart/ada"],
+  listAppends: ["GET /v1/streams/appends?name=cart/ada"],
+  deleteStream: ["DELETE /v1/stream/cart/ada"],
   addToSeries: ["POST /v1/series", { values: [{ name: "cart/ada", value: 1 }] }],
   series: ["GET /v1/series?name=cart/ada"],
   deleteSeries: ["DELETE /v1/series?prefix=cart/ada/"],
@@ -152,6 +157,7 @@ const fitEveryShard: typeof ofShardOne = {
   grantLease: ["POST /v1/leases?key=cart/ada", { ttl: "1s" }],
   locks: ["GET /v1/locks?prefix=cart/ada/"],
   elections: ["GET /v1/elections?prefix=cart/ada/"],
+  listStreams: ["GET /v1/streams?prefix=cart/ada/"],
   call: ["POST /v1/objects/cart/%61da/add"],
 };
 

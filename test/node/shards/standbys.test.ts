@@ -12,6 +12,7 @@ import { until } from "../../e2e/wait.ts";
 import { endpointOf, groupsIn, restoreAt } from "./backup-scene.ts";
 import { keyspaceNodes, settleMs } from "./keyspace-nodes.ts";
 import { fillSampleQueue } from "./sample-queue.ts";
+import { fillSampleStreams } from "./sample-streams.ts";
 import { areCurrent, standbyOf } from "./standby-scene.ts";
 
 const carts = Array.from({ length: 12 }, (_, at) => `cart/${at}`);
@@ -28,6 +29,7 @@ scenario("a standby follows each shard, and serves them after its promotion", as
   const lock = await source.ask(1, "POST /keyspaces/shop/v1/locks/job", {
     ...{ headers: { "content-type": "application/json" }, body: '{"ttl": "10m"}' },
   });
+  const assertStreams = await fillSampleStreams(kv.keyspace("shop"));
   // The source does not know this name of node 1, so that node relays the shards that it lacks.
   const standby = await standbyOf(scope, { follow: `localhost:${source.portOf(1)}` });
   const { ask, untilInfo, untilValue } = standby;
@@ -78,6 +80,7 @@ scenario("a standby follows each shard, and serves them after its promotion", as
     assert.is(Math.floor(written.revision / 2 ** 47), Math.floor(old.revision / 2 ** 47));
   }
   await assertJobs(own.keyspace("far"));
+  await assertStreams(own.keyspace("shop"));
   const held = await ask("GET /keyspaces/shop/v1/locks/job");
   assert.match(held.text, `"token":${String(lock.json()["token"])}`);
   await until("the keyspaces are ready", settleMs, async () => {

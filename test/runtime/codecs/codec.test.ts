@@ -29,7 +29,7 @@ import {
 } from "../../../server/state/commands/row.ts";
 import { afterEveryKey } from "../../../server/state/commands/key-range.ts";
 import { decodeResult, encodeResult } from "../../../server/state/commands/result-codec.ts";
-import { rejectionReasons } from "../../../server/state/commands/rejection.ts";
+import { indexReasons, rejectionReasons } from "../../../server/state/commands/rejection.ts";
 import { rowOf } from "../../../server/state/rows/rows.ts";
 import {
   operationsMax,
@@ -254,6 +254,16 @@ test("a transaction without an operation that stores anything takes no room", ()
 
 const range = { start: "a", end: "b\u{10ffff}" };
 
+const listed = { range, reverse: true, revision: 7, count: 1_000 };
+const query = {
+  prefix: "ä",
+  fields: ["a", "b"],
+  flat: false,
+  unique: true,
+  equals: [null],
+  start: 1.5,
+};
+
 const transaction: TransactionCommand = {
   op: "transaction",
   conditions: [
@@ -263,6 +273,8 @@ const transaction: TransactionCommand = {
     { kind: "value", key: "k", not: true, value: utf8("v") },
     { kind: "holder", key: "lock/a", not: false, token: 0 },
     { kind: "holder", key: "lock/a", not: true, token: 77 },
+    { kind: "unchanged", key: "a", not: false, list: { ...listed, index: null, last: null } },
+    { kind: "unchanged", key: "ä", not: true, list: { ...listed, index: query, last: "ä1" } },
   ],
   then: [
     { op: "put", key: "k", value: utf8("value"), contentType: "a/b" },
@@ -348,10 +360,14 @@ test("the results of all operations on leases and queues come back as they were"
   const transacted = { op: "transaction", succeeded: true, results, revision: index(9) } as const;
   assert.equal(decodeResult(encodeResult(transacted)), transacted);
   const sentence = { code: "not_found", sentence: "gone" } as const;
-  const rejections = rejectionReasons.flatMap((reason) => [
-    { reason, key: null, numbers: [] },
-    { reason, key: "ключ", numbers: [-(2n ** 63n), 2n ** 63n - 1n] },
-  ]);
+  const violation = { prefix: "", fields: ["a"], values: ["ä", 1.5, true], holder: null };
+  const rejections = rejectionReasons.flatMap((reason) => {
+    const always = { reason, ...(indexReasons.includes(reason) && { violation }) };
+    return [
+      { ...always, key: null, numbers: [] },
+      { ...always, key: "ключ", numbers: [-(2n ** 63n), 2n ** 63n - 1n] },
+    ];
+  });
   for (const why of [sentence, ...rejections]) {
     const failed: CommandResult = { op: "failed", why, position: 1 };
     assert.equal(decodeResult(encodeResult(failed)), failed);

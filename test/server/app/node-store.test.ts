@@ -108,7 +108,7 @@ test("visitors of a web page cannot take the places of all other watchers", asyn
   const stored = { name: "page", hash: hashOf("page"), rights, madeMs: 0, expiresMs: 1 };
   const page = store.ownedBy(new KnownToken("page", 1, stored), notValid);
   const news = { prefix: "news/", since: 1 };
-  for (let count = 0; count < 1_000; count++) assert.ok((await page.watch(news)).ok);
+  for (let count = 0; count < 6_400; count++) assert.ok((await page.watch(news)).ok);
   const one = await page.watch(news);
   assert.is(one.ok ? null : one.code, "overloaded");
   assert.ok((await store.watch(news)).ok);

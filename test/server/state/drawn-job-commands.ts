@@ -51,6 +51,8 @@ const failing = { op: "incr", key: "q/n", by: 1n, min: null, max: 0n } as const;
 export class DrawnCommands {
   /** Whether only records get the commands, which may then have the operation `moveJob`. */
   hasMoves = false;
+  /** Whether jobs may be debounced. The rules of a hold neither replace the value of such a job nor defer it. */
+  hasDebounces = false;
   readonly #random: SeededRandom;
   #jobs: readonly DrawnJob[] = [];
   #nowMs = 0;
@@ -95,6 +97,9 @@ export class DrawnCommands {
       () => any && random.pick([moves.withdrawalOf, moves.cancellationOf])(queue, any.token),
       () => any && this.#ofProgram(any),
       () => failed && this.#retry(failed),
+      ...(this.hasDebounces
+        ? [() => this.#debouncing(), () => this.#debouncing(), () => this.#taking()]
+        : []),
     ];
     for (;;) {
       const drawn = random.pick(draws)();
@@ -106,11 +111,18 @@ export class DrawnCommands {
     }
   }
 
-  #putJob(id = this.#random.pick(["", `j${this.#random.below(12)}`])): PutJobOperation {
+  #putJob(
+    id = this.#random.pick(["", `j${this.#random.below(12)}`]),
+    given?: JobOptions,
+  ): PutJobOperation {
     const [random, nowMs] = [this.#random, this.#nowMs];
-    const options: JobOptions = {
+    const options: JobOptions = given ?? {
       ...(id !== "" && { id, ...random.pick([{}, {}, { keepIdMs: 40 }]) }),
       ...(id !== "" && random.below(5) === 0 && { idUntil: "ended" }),
+      // Few ids, so that their jobs meet.
+      ...(id !== "" &&
+        this.hasDebounces &&
+        random.below(2) === 0 && { id: `d${random.below(2)}`, idUntil: "taken" }),
       ...random.pick([{}, {}, { keepResultMs: 30 }]),
       ...random.pick([
         ...[{}, {}, { priority: 1 }, { priority: -1 }, { atMs: nowMs + 10 }],
@@ -130,6 +142,14 @@ export class DrawnCommands {
     return transactionWith([], ...this.#some(3, () => this.#putJob()));
   }
 
+  /** The job has the highest priority, so a take soon chooses it, even while an earlier job of its id runs. */
+  #debouncing(): TransactionCommand {
+    return transactionWith(
+      [],
+      this.#putJob("urgent", { id: "urgent", idUntil: "taken", priority: 2 }),
+    );
+  }
+
   #taking(): TransactionCommand {
     const [random, wallMs] = [this.#random, this.#nowMs];
     const done = this.#jobs.filter((job) => job.state.isTaken && random.below(2) === 0);
@@ -140,12 +160,10 @@ export class DrawnCommands {
   #ofWorker(job: DrawnJob): TransactionCommand {
     const [random, { token }, wallMs] = [this.#random, job, this.#nowMs];
     if (this.hasMoves && random.below(2) === 0) {
-      // Records differ from keys for a debounced job, and for a suspended job that leaves its group.
-      const keepsPlace = job.state.group === undefined || job.state.groupMax === 1;
-      const kinds = ["renew", "back", "untried", "fail", "expire"] as const;
-      const kind = random.pick(keepsPlace ? [...kinds, "suspend" as const] : kinds);
+      const kinds = ["renew", "back", "untried", "withhold", "fail", "expire"] as const;
+      const kind = random.below(3) === 0 ? "suspend" : random.pick(kinds);
       const ms = kind === "suspend" ? wallMs + 50 : random.pick([0, 21]);
-      const move = { kind, ms, wakeAt: random.below(3) };
+      const move = { kind, ms, wakeAt: random.below(3) } as const;
       return transactionWith([], { op: "moveJob", queue, token, move, wallMs });
     }
     const result = { value: Buffer.from("result"), contentType: null };

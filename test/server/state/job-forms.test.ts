@@ -1,4 +1,4 @@
-/** The same drawn commands on jobs as keys, as records, and during their migration. */
+/** Runs random commands on several state machines, and compares the results. The machines store jobs as keys, store them as records, or migrate them. */
 
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
@@ -6,6 +6,7 @@ import { test } from "uvu";
 import { MapRequests } from "../../../lab/state/map-requests.ts";
 import { MapRows } from "../../../lab/state/map-rows.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
+import { must } from "../../../server/base/assert.ts";
 import { index, type Index } from "../../../server/raft/entry.ts";
 import { answerQuery } from "../../../server/state/answer-query.ts";
 import type { Command } from "../../../server/state/commands/command.ts";
@@ -21,6 +22,7 @@ import { rulesIn } from "../../../server/state/rules.ts";
 import { DrawnCommands, queues, transactionWith } from "./drawn-job-commands.ts";
 import { inKeyForm } from "./key-form.ts";
 import { checkRecords } from "./record-checks.ts";
+import { RecordRules, recordsIn } from "./record-rules.ts";
 
 /** Keeps the bytes of each put, as a replica does until its next flush. So the caches of records and orders know them. */
 class UnflushedRows extends MapRows {
@@ -107,7 +109,7 @@ const plainKeys = {
   "exam/due/20270105120000-a": '{"attempt":2}',
 };
 
-const [seedCount, stepCount] = [10, 120];
+const [seedCount, stepCount] = [20, 120];
 const slice = transactionOf([], { op: "migrateJobs" });
 
 class Comparison {
@@ -115,6 +117,7 @@ class Comparison {
   readonly #commands: DrawnCommands;
   readonly #held = new Machine(baseline);
   readonly #records = new Machine(knownFeatures);
+  readonly #rules: RecordRules;
   readonly #migrating = new Machine(baseline);
   readonly #unflushed = new Machine(baseline, { isFlushed: false });
   #machines = [this.#records, this.#held, this.#migrating, this.#unflushed];
@@ -122,10 +125,14 @@ class Comparison {
   #revision = 0;
   #timeMs = 1e12;
 
-  constructor(seed: number) {
+  constructor(seed: number, rules: RecordRules) {
     this.#seed = seed;
+    this.#rules = rules;
     this.#random = new SeededRandom(seed);
     this.#commands = new DrawnCommands(this.#random);
+    // A hold has other rules for debounced jobs. So in these runs `#records` begins under the hold too, and then migrates at once.
+    this.#commands.hasDebounces = seed > seedCount / 2;
+    if (this.#commands.hasDebounces) this.#records.features = baseline;
   }
 
   run(): void {
@@ -147,7 +154,12 @@ class Comparison {
   #endHold(): void {
     this.#migrating.features = this.#unflushed.features = knownFeatures;
     // The rules of a hold have no `moveJob`.
-    this.#commands.hasMoves = this.#random.below(2) === 0;
+    this.#commands.hasMoves = this.#random.below(2) === 0 || this.#commands.hasDebounces;
+    if (this.#commands.hasDebounces) {
+      this.#records.features = knownFeatures;
+      while (isMigrating(this.#records.rows))
+        this.#records.run(slice, ++this.#revision, this.#timeMs);
+    }
     if (this.#commands.hasMoves) this.#machines = [this.#records, this.#migrating, this.#unflushed];
   }
 
@@ -160,7 +172,11 @@ class Comparison {
   #step(command: Command): void {
     this.#revision++;
     try {
-      this.#compare(this.#machines.map((each) => each.run(command, this.#revision, this.#timeMs)));
+      const before = recordsIn(this.#records.stored);
+      const results = this.#machines.map((each) => each.run(command, this.#revision, this.#timeMs));
+      this.#compare(results);
+      const after = recordsIn(this.#records.stored);
+      this.#rules.check({ command, result: must(results[0], "it has run"), before, after });
     } catch (cause) {
       const what = textOf(command).join('{"key"');
       throw new Error(`seed ${this.#seed}, entry ${this.#revision}, ${what}: ${String(cause)}`, {
@@ -199,7 +215,9 @@ test("jobs behave alike as keys, as records and during their migration, and leav
   const realLimits = { ...sliceLimits };
   Object.assign(sliceLimits, { keys: 7, jobs: 2 });
   try {
-    for (let seed = 1; seed <= seedCount; seed++) new Comparison(seed).run();
+    const rules = new RecordRules();
+    for (let seed = 1; seed <= seedCount; seed++) new Comparison(seed, rules).run();
+    assert.deepEqual([...rules.unreached], []);
   } finally {
     Object.assign(sliceLimits, realLimits);
   }

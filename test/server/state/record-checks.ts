@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { MapRows } from "../../../lab/state/map-rows.ts";
 import {
   isInJobGroupLane,
+  isWallLane,
   jobOfKey,
   leaseLane,
   tokenOf,
@@ -60,11 +61,12 @@ export function checkRecords(stored: ReadonlyMap<string, Row>): void {
   assert.deepEqual(new Map(released), releasedOf([...records, ...keyed]));
 }
 
-/** The number of jobs outside their lane, by the key of the group. */
+/** The number of jobs outside their lane that are not apart, by the key of the group. */
 function releasedOf(jobs: readonly Job[]): Map<string, number> {
   const counts = new Map<string, number>();
-  for (const { queue, lane, stateBytes } of jobs) {
-    const own = isInJobGroupLane(lane) ? null : laneOfState(stateBytes);
+  for (const { queue, lane, state, stateBytes } of jobs) {
+    const isApart = state.suspension?.isApart === true && isWallLane(lane);
+    const own = isApart || isInJobGroupLane(lane) ? null : laneOfState(stateBytes);
     const key = own && jobGroupKeyOf(queue, own);
     if (key) counts.set(key, (counts.get(key) ?? 0) + 1);
   }

@@ -80,6 +80,32 @@ test("a build that exceeds the quota says that it is paused, and a drop frees it
   await done(store.put("new", value));
 });
 
+test("above the quota, strict indexes allow the writes that free space, and their sweep frees it", async () => {
+  const { nodes, store, done, codeOf, info } = await cluster(0);
+  const byTag = { prefix: "", fields: ["tags[]"], flat: false, unique: true };
+  const tagged = (at: number, count: number, padding = "") => {
+    const tags = Array.from({ length: count }, (_, nth) => `${at} ${nth}`);
+    return Buffer.from(JSON.stringify({ tags, padding }));
+  };
+  await done(store.indexes.create(byTag));
+  nodes.time.run(1_000);
+  await done(store.put("padded", tagged(-1, 1, "p".repeat(1_000))));
+  await untilSettled(
+    nodes,
+    Promise.all(Array.from({ length: 100 }, (_, at) => store.put(`${1_000 + at}`, tagged(at, 64)))),
+  );
+  nodes.time.run(10_000);
+  nodes.quotaBytes = info.dataBytes - 100_000;
+  nodes.time.run(10_000);
+  assert.is(await codeOf(store.put("1000", tagged(0, 63))), "ok");
+  // The value is shorter, but its entries need more space.
+  assert.is(await codeOf(store.put("padded", tagged(-1, 64))), "no_space");
+  await done(store.deleteRange({ start: "1001", end: "2" }));
+  nodes.time.run(10_000);
+  assert.is((await done(store.indexes.status(byTag))).entries, 64);
+  await done(store.put("padded", tagged(-1, 64)));
+});
+
 test("a follower reports a shortage of disks only if the majority has it", async () => {
   const { nodes, follower } = await cluster(0);
   const shortages = [follower, ...nodes.ids.filter((id) => id !== follower)].map((id) => {

@@ -78,13 +78,14 @@ test("an invalid definition writes nothing", async () => {
     "a,%20b",
     "$.a",
     "a[0]",
+    ...["[]", "a.[]", "a[]b", "a[][]", "a[].b[]", "a[],b[]"],
     "a".repeat(257),
   ];
   const wrong = [
     ...fields.map((text) => `fields=${text}&prefix=`),
     "prefix=%00&fields=a",
     `flat=1&${named}`,
-    `unique=true&${named}`,
+    `unique=1&${named}`,
   ];
   for (const method of ["PUT", "DELETE"]) {
     for (const query of wrong)

@@ -116,6 +116,28 @@ testWithAndWithoutHold(
   },
 );
 
+testWithAndWithoutHold(
+  "a status counts no plain keys, and no jobs of a nested queue",
+  async (scene) => {
+    await scene.add("mail%2Fdue%2F1", "nested");
+    const keys = ["0", "2027-01-05", "_r099.1", "~1"];
+    // Under a hold, a key that ends in a token is a job until a take removes it.
+    if (scene.store.hasJobRecords) keys.push("00000000000001-a", "20270105120000-a");
+    for (const queue of ["mail", "mail/failed"])
+      for (const key of keys) await scene.store.put(dueKey(queue, key), Buffer.from('{"sum":7}'));
+    const counts = async () => {
+      const { due, delayed, taken, failed, oldestDueMs } = await scene.ok("GET", "mail/status");
+      return [due, delayed, taken, failed, oldestDueMs];
+    };
+    assert.equal(await counts(), [0, 0, 0, 0, 0]);
+    await addAll(scene, ["due"]);
+    await addAll(scene, ["delayed"], { delay: "1h" });
+    await scene.run(500);
+    assert.equal(await counts(), [1, 1, 0, 0, 500]);
+    assert.equal(await scene.count("mail"), [1, 1]);
+  },
+);
+
 testScene(
   "jobs that are given back together are first again, in their order and with their tries",
   async (scene) => {

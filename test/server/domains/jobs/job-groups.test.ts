@@ -135,6 +135,27 @@ for (const [event, running, cancelled] of [
   });
 }
 
+test("a list selects the jobs of one group, or the jobs that hold up their groups", async () => {
+  const { scene } = await sceneWith(["a", "b", "c"], { ...inOrder, retry: ["1h"] });
+  await scene.ok("POST", `q/${String((await scene.take("q"))?.["token"])}/back`, {});
+  await scene.add("q", "alone", { id: "alone", group: "alone", groupMax: 1, retry: ["1h"] });
+  await scene.ok("POST", `q/${String((await scene.take("q"))?.["token"])}/back`, {});
+  for (const id of ["x", "y"]) await scene.add("q", id, { id, group: "other" });
+  await scene.add("q", "plain", { id: "plain", delay: "1m" });
+  for (const [query, ids] of [
+    ["state=delayed&holdsUp=false", ["plain", "a", "alone"]],
+    ["state=delayed&holdsUp=true", ["a"]],
+    ["state=delayed&holdsUp=true&group=alone", []],
+    ["state=delayed&group=alone", ["alone"]],
+    ["state=due&holdsUp=true", []],
+    ["state=due&group=other&limit=1", ["x", "y"]],
+    ["state=due&group=customer/7&limit=1", ["b", "c"]],
+  ] as const) {
+    const found = (await listed(scene, query)).map((job) => job["id"]);
+    assert.equal(found, ids, query);
+  }
+});
+
 test("waiting jobs count as due, are listed last, and name the job that holds them up", async () => {
   const { scene } = await sceneWith(["a", "b", "c"], { ...inOrder, retry: ["1h"] });
   await scene.ok("POST", `q/${String((await scene.take("q"))?.["token"])}/back`, { error: "503" });

@@ -119,6 +119,24 @@ test("an interrupted cancellation leaves its parent halted, and the next one con
   assert.equal([await scene.job("q", "j"), await scene.count("kids")], [null, [0, 0]]);
 });
 
+test("a cancellation that loses to a retry says that it has cancelled children", async () => {
+  const { scene, token, cancel } = await parentScene();
+  await scene.ok("POST", `q/${token}/back`, { retry: false });
+  const { store } = scene;
+  const transact = store.transact.bind(store);
+  store.transact = async (transaction, options) => {
+    if (transaction.then.some(({ op }) => op === "cancelJob")) {
+      store.transact = transact;
+      await scene.ok("POST", "q/retry", { id: "j" });
+    }
+    return transact(transaction, options);
+  };
+  const { json } = await scene.ask("DELETE", "q/job?id=j");
+  assert.equal([json["outcome"], await scene.count("kids")], ["unknown", [0, 0]]);
+  assert.match(String(json["detail"]), "children may be cancelled");
+  assert.is((await cancel()).json["cancelled"], true);
+});
+
 test("under a hold, the children of a cancelled parent continue", async () => {
   const { scene, cancel } = await parentScene(new JobScene({ featuresOf: "1.4.0" }));
   assert.is((await cancel()).json["cancelled"], true);

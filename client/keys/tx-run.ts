@@ -1,0 +1,143 @@
+/** One run of a transaction's function: its reads, its writes, and the first error of its `tx`. */
+
+import type { CallOptions } from "../requests/options.ts";
+import { badArgument, KvError } from "../values/error.ts";
+import {
+  checkSameClient,
+  partsOfCommit,
+  type AnyOperation,
+  type Transaction,
+} from "./transaction.ts";
+import { readsMax, TxReads, type NewTransaction } from "./tx-reads.ts";
+import { changesUnder, Tx } from "./tx.ts";
+
+/** The nodes have this limit. */
+const operationsMax = 128;
+const notApplied = { outcome: "not_applied" } as const;
+
+type Builder = Transaction<[], [], false>;
+
+export class TxRun {
+  readonly reads: TxReads;
+  readonly #txn: NewTransaction;
+  /** The writes of the function, and its own conditions. */
+  readonly #own: Builder;
+  #failure: { readonly error: unknown } | null = null;
+  #openReads = 0;
+  #hasEnded = false;
+
+  /** `likely` are the keys that the last run has read. */
+  constructor(txn: NewTransaction, call: CallOptions, likely: readonly string[]) {
+    this.reads = new TxReads(txn, call, likely);
+    this.#txn = txn;
+    this.#own = txn();
+  }
+
+  /** Resolves to null if the function has to run again. If it returns its `tx`, as `(tx) => tx.do(…)` does, it has no result. */
+  async call(act: (tx: Tx) => unknown): Promise<{ readonly result: unknown } | null> {
+    const tx = new Tx(this);
+    try {
+      const result = await act(tx);
+      if (this.#failure !== null) throw this.#failure.error;
+      if (this.#openReads > 0)
+        throw badArgument(
+          "the function has returned during a read; await each read",
+          "tx",
+          notApplied,
+        );
+      this.#checkSize();
+      return { result: result === tx ? undefined : result };
+    } catch (error) {
+      if (this.reads.isStale) return null;
+      throw error;
+    } finally {
+      this.#hasEnded = true;
+    }
+  }
+
+  #checkSize(): void {
+    const { conditions, operations } = this.#own[partsOfCommit];
+    const writes = operations.reduce((sum, { op }) => sum + (op === "addJob" ? 2 : 1), 0);
+    if (writes <= operationsMax && this.reads.conditions.length + conditions.length <= readsMax)
+      return;
+    const detail = `a transaction has at most ${readsMax} reads and conditions, and ${operationsMax} operations; split the work`;
+    throw new KvError("too_large", detail, notApplied);
+  }
+
+  get writes(): readonly AnyOperation[] {
+    return this.#own[partsOfCommit].operations;
+  }
+
+  /** Whether the function has only read. Its last request has then confirmed all its reads. */
+  get hasOnlyReads(): boolean {
+    const { conditions, operations } = this.#own[partsOfCommit];
+    return conditions.length + operations.length === 0;
+  }
+
+  /** The writes of the function, with its reads as conditions. */
+  get transaction(): Builder {
+    const { conditions } = this.reads;
+    if (conditions.length === 0) return this.#own;
+    return this.#txn()
+      .when(...conditions)
+      .and(this.#own) as unknown as Builder;
+  }
+
+  /** All conditions as text. Null unless the function has stated a condition itself. */
+  get statedConditions(): string | null {
+    const { conditions } = this.#own[partsOfCommit];
+    if (conditions.length === 0 || this.reads.isStale) return null;
+    return JSON.stringify([this.reads.conditions, conditions]);
+  }
+
+  /** The keys and prefixes for which this run competes with others. A key that it only reads is not among them. */
+  get contested(): { readonly client: object; readonly names: string[] } {
+    const { conditions, operations, client } = this.#own[partsOfCommit];
+    const read = this.reads.conditions
+      .map((each) => ("key" in each ? each.key : ((each as { prefix?: string }).prefix ?? "")))
+      .filter((name) => operations.some((operation) => changesUnder(operation, name)));
+    const stated = conditions.flatMap((each) => ("key" in each ? each.key : []));
+    return { client: client.origin ?? client, names: [...read, ...stated] };
+  }
+
+  checkClientOf(other: Pick<Transaction, typeof partsOfCommit>): void {
+    checkSameClient(this.#own[partsOfCommit].client, other[partsOfCommit].client, "store");
+  }
+
+  adding(add: (txn: Builder) => unknown): void {
+    this.#checkOpen();
+    try {
+      add(this.#own);
+    } catch (error) {
+      throw this.#fail(error);
+    }
+  }
+
+  reading<R>(read: () => Promise<R>): Promise<R> {
+    const result = (async () => {
+      this.#checkOpen();
+      this.#openReads++;
+      try {
+        return await read();
+      } catch (error) {
+        throw this.#fail(error);
+      } finally {
+        this.#openReads--;
+      }
+    })();
+    // While the run lasts, `call` reports the error.
+    if (!this.#hasEnded) result.catch(() => {});
+    return result;
+  }
+
+  #checkOpen(): void {
+    const detail = "the transaction has ended; await that work in its function";
+    if (this.#hasEnded) throw badArgument(detail, "tx", notApplied);
+    if (this.#failure !== null) throw this.#failure.error;
+  }
+
+  #fail(error: unknown): unknown {
+    this.#failure ??= { error: KvError.is(error) ? error.withOutcome("not_applied") : error };
+    return this.#failure.error;
+  }
+}

@@ -1,0 +1,260 @@
+/** The argument of a transaction's function. It reads through `tx-reads.ts`, and collects the writes for the commit. */
+
+import type { AddOptions, GroupOptions } from "../requests/new-job.ts";
+import { checkOptions } from "../requests/option-checks.ts";
+import { bytesOf } from "../values/bytes.ts";
+import type { ExpiryDate } from "../values/date.ts";
+import type { Entry } from "../values/entry.ts";
+import { badArgument, type KvError } from "../values/error.ts";
+import type { NotInferred } from "../values/json-types.ts";
+import { isSelected } from "../values/selection.ts";
+import type { Duration } from "../values/time.ts";
+import { checkListLimit } from "./listing.ts";
+import {
+  partsOfCommit,
+  type AnyOperation,
+  type Condition,
+  type PreparableCommit,
+  type TouchOperation,
+  type Transaction,
+} from "./transaction.ts";
+import type { TxListing } from "./tx-reads.ts";
+import type { TxRun } from "./tx-run.ts";
+
+/** Names the methods by which `Tx` uses a store or an index. */
+export const storeOfTx: unique symbol = Symbol("storeOfTx");
+export const listingOfTx: unique symbol = Symbol("listingOfTx");
+
+export interface TxStore<T> {
+  /** The key with the prefix of the store. */
+  readonly keyOf: (key: string) => string;
+  /** Throws `undecodable`. */
+  readonly decode: (key: string, bytes: Uint8Array) => T;
+  /** The fields of a put that replaces `old`. That is undefined unless the function has read it, and "none" if it has deleted it. */
+  putOf(key: string, value: T, old: Entry | "none" | undefined): { value: Uint8Array };
+  readonly txn: OfClient;
+}
+
+/** An empty transaction of the client that a store or an index belongs to. */
+type OfClient = Pick<Transaction, typeof partsOfCommit>;
+
+/** A store from `kv.typed`. */
+export interface StoreInTx<T> {
+  [storeOfTx](): TxStore<T>;
+}
+
+/** A store from `kv.typed`, or an index. */
+export interface ListInTx<Item, Query> {
+  [listingOfTx](query: Query & TxListOptions): TxSource<Item>;
+}
+
+/** A queue from `kv.jobs`. */
+export interface QueueInTx<Value> {
+  adding(value: Value, options?: AddOptions & GroupOptions): PreparableCommit<unknown>;
+}
+
+/** A stream from `kv.stream`. */
+export interface StreamInTx<Message> {
+  appending(message: Message): PreparableCommit<unknown>;
+}
+
+export interface TxSource<Item> extends TxListing {
+  readonly txn: OfClient;
+  /** Null leaves the entry out. */
+  readonly itemOf: (entry: Entry) => Item | Promise<Item | null>;
+}
+
+export interface TxListOptions {
+  readonly reverse?: boolean | undefined;
+  /** Maximum number of items. Default: all. A transaction lists at most 1,000 keys. */
+  readonly limit?: number | undefined;
+}
+
+/** Without one of the first three, a key that the transaction has read keeps its deadline or its lease. */
+export interface TxPutOptions {
+  /** Null removes the deadline or the lease. */
+  readonly ttl?: Duration | null | undefined;
+  readonly expiresAt?: ExpiryDate | null | undefined;
+  readonly lease?: number | undefined;
+  readonly contentType?: string | undefined;
+}
+
+/** A function that returns its `tx`, as `(tx) => tx.do(…)` does, has no result. */
+export type ResultOf<R> = Awaited<R> extends Tx ? undefined : Awaited<R>;
+
+const wrongUse = (detail: string, field = "tx"): KvError =>
+  badArgument(detail, field, { outcome: "not_applied" });
+
+/**
+ * Reads and writes that take effect at one instant. An error of a method fails the whole transaction, even if the function
+ * catches it. For untyped keys, use the stores `kv.typed(text)` and `kv.typed(bytes)`.
+ */
+export class Tx {
+  readonly #run: TxRun;
+  /** The keys of `get`, also those that a write of this transaction has answered. */
+  readonly #gotKeys = new Set<string>();
+
+  constructor(run: TxRun) {
+    this.#run = run;
+  }
+
+  /** Resolves to the value, or to undefined. It sees the puts and deletes of this transaction. */
+  get<T>(store: StoreInTx<T>, key: string): Promise<T | undefined> {
+    return this.#run.reading(async () => {
+      const { keyOf, decode } = this.#storeOf(store);
+      const whole = keyOf(key);
+      this.#gotKeys.add(whole);
+      const own = this.#run.writes.findLast((operation) => changes(operation, whole));
+      if (own?.op === "delete") return undefined;
+      if (own?.op === "put") return decode(whole, bytesOf(own.value));
+      if (own !== undefined)
+        throw wrongUse(`\`get\` cannot show the result of \`${own.op}\`; read before you write`);
+      const entry = await this.#run.reads.get(whole);
+      return entry && decode(whole, entry.value);
+    });
+  }
+
+  /** Resolves to the entries of a store, or the items of an index. If a key enters, leaves or changes the list, that is a conflict. */
+  list<Item, Query>(
+    source: ListInTx<Item, Query>,
+    query = {} as NotInferred<Query & TxListOptions>,
+  ): Promise<Item[]> {
+    return this.#run.reading(async () => {
+      if (typeof (source as Partial<typeof source> | null)?.[listingOfTx] !== "function")
+        throw wrongUse("`list` takes a store or an index, as in `tx.list(users)`", "store");
+      const listing = source[listingOfTx](query);
+      this.#run.checkClientOf(listing.txn);
+      const { limit = Infinity } = query;
+      checkListLimit(limit);
+      if (this.#run.writes.some((operation) => changesUnder(operation, listing.prefix)))
+        throw wrongUse("`list` cannot show the writes of its transaction; list before you write");
+      const items: Item[] = [];
+      for (const entry of await this.#run.reads.list(listing, limit)) {
+        const item = await listing.itemOf(entry);
+        if (item !== null) items.push(item);
+      }
+      return items;
+    });
+  }
+
+  /** A key that the transaction has read keeps the stored parts that the schema hides, as in `update`. */
+  put<T>(
+    store: StoreInTx<T>,
+    key: string,
+    value: NotInferred<T>,
+    options: TxPutOptions = {},
+  ): void {
+    this.#run.adding((txn) => {
+      const parts = this.#storeOf(store);
+      const { ttl, expiresAt, lease, contentType } = checkOptions("tx.put", options);
+      const whole = parts.keyOf(key);
+      const old = this.#run.reads.seen(whole);
+      const wasRead = old !== undefined || this.#gotKeys.has(whole);
+      const isNew = this.#run.writes.some((each) => isDeletion(each) && changes(each, whole));
+      const given = Object.entries({ ttl, expiresAt, lease, contentType });
+      const keeps = wasRead && ttl === undefined && (expiresAt ?? lease ?? null) === null;
+      txn.do({
+        op: "put",
+        key: whole,
+        ...parts.putOf(whole, value, isNew ? "none" : old),
+        ...Object.fromEntries(given.filter(([, option]) => (option ?? null) !== null)),
+        ...(keeps && { ttl: "keep" }),
+      });
+    });
+  }
+
+  delete<T>(store: StoreInTx<T>, key: string): void {
+    this.#run.adding((txn) => txn.do({ op: "delete", key: this.#storeOf(store).keyOf(key) }));
+  }
+
+  /** Adds a job. It counts as two operations. */
+  add<Value>(
+    queue: QueueInTx<Value>,
+    value: NotInferred<Value>,
+    options?: AddOptions & GroupOptions,
+  ): void {
+    this.#run.adding((txn) => {
+      if (typeof (queue as Partial<typeof queue> | null)?.adding !== "function")
+        throw wrongUse("`add` takes a queue, as in `tx.add(kv.jobs(name), value)`", "queue");
+      txn.and(queue.adding(value, options) as Transaction);
+    });
+  }
+
+  /** Appends a message to a stream, and creates the stream if it is missing. */
+  append<Message>(stream: StreamInTx<Message>, message: NotInferred<Message>): void {
+    this.#run.adding((txn) => {
+      if (typeof (stream as Partial<typeof stream> | null)?.appending !== "function")
+        throw wrongUse(
+          "`append` takes a stream, as in `tx.append(kv.stream(name), message)`",
+          "stream",
+        );
+      txn.and(stream.appending(message) as Transaction);
+    });
+  }
+
+  /** Adds conditions, such as the token of a lock. If they fail in two runs, the transaction rejects with `conflict`. */
+  when(...conditions: readonly Condition[]): this {
+    this.#run.adding((txn) => txn.when(...conditions));
+    return this;
+  }
+
+  /** Adds operations on whole keys, such as `incr`. */
+  do(...operations: readonly (AnyOperation | TouchOperation)[]): this {
+    this.#run.adding((txn) => txn.do(...(operations as readonly AnyOperation[])));
+    return this;
+  }
+
+  /** Appends the conditions and operations of a transaction, such as one of a typed store. */
+  and(part: PreparableCommit<unknown>): this;
+  and(...parts: unknown[]): this {
+    this.#run.adding((txn) => {
+      txn.and(...(parts as [Transaction]));
+      if (txn[partsOfCommit].hasOtherwise) throw wrongUse(noOtherwise, "part");
+    });
+    return this;
+  }
+
+  /** For programs that no compiler has checked. */
+  protected commit(): void {
+    this.#run.adding(() => {
+      throw wrongUse("the transaction commits when its function returns; leave out `commit`");
+    });
+  }
+
+  protected otherwise(): void {
+    this.#run.adding(() => {
+      throw wrongUse(noOtherwise);
+    });
+  }
+
+  #storeOf<T>(store: StoreInTx<T>): TxStore<T> {
+    if (typeof (store as Partial<typeof store> | null)?.[storeOfTx] !== "function") {
+      const example = "`tx.get(users, key)`; for untyped keys, use `kv.typed(text)`";
+      throw wrongUse(`the first argument is a store, as in ${example}`, "store");
+    }
+    const parts = store[storeOfTx]();
+    this.#run.checkClientOf(parts.txn);
+    return parts;
+  }
+}
+
+const noOtherwise =
+  "a function's transaction has no `otherwise`, because the function runs again if a condition is not met";
+
+const isWriteOfKeys = ({ op }: AnyOperation): boolean =>
+  op !== "get" && op !== "range" && op !== "touch" && op !== "addJob";
+
+const isDeletion = ({ op }: AnyOperation): boolean => op === "delete" || op === "deleteRange";
+
+function changes(operation: AnyOperation, key: string): boolean {
+  if (operation.op === "deleteRange") return isSelected(key, operation);
+  return isWriteOfKeys(operation) && "key" in operation && operation.key === key;
+}
+
+/** It may be true for the deletion of a range that has no key with the prefix. */
+export function changesUnder(operation: AnyOperation, prefix: string): boolean {
+  if (operation.op !== "deleteRange")
+    return isWriteOfKeys(operation) && "key" in operation && operation.key.startsWith(prefix);
+  const deleted = operation.prefix ?? "";
+  return prefix.startsWith(deleted) || deleted.startsWith(prefix);
+}

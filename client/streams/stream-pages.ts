@@ -1,0 +1,67 @@
+/** The requests that read a stream. They take no slot, because a node may hold them. */
+
+import type { Transaction } from "../keys/transaction.ts";
+import type { Call } from "../requests/call.ts";
+import type { CallOptions } from "../requests/options.ts";
+import type { Requests } from "../requests/port.ts";
+import { headerOf, notOfNode } from "../requests/reply.ts";
+import { escaped, queryText } from "../requests/request-parts.ts";
+import { errorOf } from "../values/error.ts";
+import { textOf } from "../values/bytes.ts";
+
+export interface StreamPort {
+  readonly requests: Requests;
+  /** Starts an empty transaction. */
+  readonly txn: () => Transaction<[], [], false>;
+  /** Resolves when the earlier writes of this client to the stream have ended. */
+  readonly afterWrites: (name: string, options: CallOptions) => Promise<void>;
+  readonly closing: AbortSignal;
+}
+
+export interface StreamSource {
+  readonly port: StreamPort;
+  readonly name: string;
+}
+
+export type StreamQuery = { readonly [Name in "offset" | "live" | "cursor"]?: string | undefined };
+
+export interface StreamPage {
+  readonly bytes: Uint8Array;
+  readonly contentType: string;
+  /** The offset after the page. */
+  readonly offset: string;
+  /** Whether the stream had no later message. */
+  readonly isAtEnd: boolean;
+  /** Whether the page is the last one of a closed stream. */
+  readonly isClosed: boolean;
+}
+
+/** A node holds a long poll for this time. */
+const longPollMs = 15_000;
+
+export const callOf = ({ name }: StreamSource, query: StreamQuery, signal?: AbortSignal): Call => ({
+  method: "GET",
+  path: `/v1/stream/${escaped(name, "name")}${queryText(query)}`,
+  write: false,
+  repeatable: true,
+  shardHint: name,
+  signal,
+  ...(query.live === "long-poll" && { waitMs: longPollMs }),
+});
+
+/** Rejects with `compacted` if the stream does not have the offset. */
+export async function fetchPage(
+  source: StreamSource,
+  query: StreamQuery,
+  signal?: AbortSignal,
+): Promise<StreamPage> {
+  // All nodes have the same messages, so no other node is asked after a 410.
+  const reply = await source.port.requests.ask({ ...callOf(source, query, signal), also: [410] });
+  const { status, bytes } = reply;
+  if (status === 410) throw errorOf({ status, headers: reply.headers, body: textOf(bytes) }, false);
+  const offset = headerOf(reply, "stream-next-offset");
+  if (offset === null) throw notOfNode();
+  const isClosed = headerOf(reply, "stream-closed") === "true";
+  const isAtEnd = isClosed || headerOf(reply, "stream-up-to-date") === "true";
+  return { bytes, contentType: headerOf(reply, "content-type") ?? "", offset, isAtEnd, isClosed };
+}

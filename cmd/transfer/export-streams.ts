@@ -1,0 +1,47 @@
+/** Reads the streams of an export, page by page, and makes their lines (`stream-lines.ts`). */
+
+import { lastOfCursor } from "../../server/api/operations/listing-fields.ts";
+import type { ListedStream } from "../../server/domains/streams/listing.ts";
+import { offsetOfText } from "../../server/state/commands/stream.ts";
+import { conflict } from "../../server/store/failure.ts";
+import { renderKey } from "../../server/store/format/terminal-text.ts";
+import { StoreRefused } from "./batches.ts";
+import type { ExportPages } from "./export-pages.ts";
+import type { StreamPart, StreamStart } from "./stream-lines.ts";
+
+/** Yields the lines of one page at a time. Throws a `StoreRefused`. */
+export async function* streamParts(pages: ExportPages): AsyncGenerator<StreamPart[]> {
+  let after: string | undefined;
+  do {
+    const { streams, cursor } = await pages.streamsAfter(after);
+    for (const { name } of streams) yield* partsOf(pages, name);
+    after = cursor && lastOfCursor(cursor);
+  } while (after !== undefined);
+}
+
+function startOf(stream: ListedStream, first: string): StreamStart {
+  const { name: kvStream, contentType, ttlMs, expiresAtMs, keepMs, owner } = stream;
+  const expiresInMs = expiresAtMs && stream.expiresInMs;
+  return { kvStream, first, contentType, ttlMs, expiresAtMs, expiresInMs, keepMs, owner };
+}
+
+/** Without a history, the stream may change between two pages. */
+async function* partsOf(pages: ExportPages, kvStream: string): AsyncGenerator<StreamPart[]> {
+  for (let offset: string | undefined; ;) {
+    const page = await pages.appendsAfter(kvStream, offsetOfText(offset ?? "") ?? undefined);
+    const { stream, appends, more } = page;
+    if (stream === undefined && offset === undefined) return;
+    const first = appends[0]?.after ?? stream?.offset;
+    if (stream === undefined || first === undefined || first !== (offset ?? first)) {
+      const detail = `the stream ${renderKey(kvStream)} was deleted, restarted or trimmed during the export, and the nodes keep no history`;
+      throw new StoreRefused(conflict(detail));
+    }
+    yield [
+      ...(offset === undefined ? [startOf(stream, first)] : []),
+      ...appends.map((append) => ({ kvStream, ...append })),
+      ...(more ? [] : [{ kvStream, last: stream.offset, closed: stream.closed }]),
+    ];
+    if (!more) return;
+    offset = appends.at(-1)?.offset ?? first;
+  }
+}

@@ -1,0 +1,76 @@
+/**
+ * Removes the rows of deleted streams, a few in each `expire`. The row `\0stream-sweep/NAME` says that rows of earlier streams of
+ * that name may be left. While any such row exists, so does the overdue row `\0stream-sweep`. Its expiry does the next slice of the
+ * work, so the sweep needs no loop of its own, and continues after a crash, a restore or a new leader.
+ */
+
+import type { Index } from "../../raft/entry.ts";
+import { prefixRange } from "../commands/key-range.ts";
+import { noBytes } from "../commands/row.ts";
+import type { StagesNeed } from "../port/prefetch.ts";
+import { expiredPerEntry } from "../rows/deadlines.ts";
+import { firstKeysIn, type RowReader, type Rows } from "../rows/rows.ts";
+import { headKey, headOf, rowsBefore } from "./stream-rows.ts";
+
+export const sweepKey = "\0stream-sweep";
+const sweptPrefix = `${sweepKey}/`;
+/** Maximum number of streams in one slice. */
+const sliceStreams = 64;
+
+export const sweptKey = (name: string): string => sweptPrefix + name;
+
+function arm(rows: Rows, revision: Index): void {
+  // A new deadline would put the slice off for as long as streams are deleted.
+  if (rows.revisions(sweepKey) === null)
+    rows.put(
+      { key: sweepKey, value: noBytes, contentType: null, expiresMs: rows.timeMs },
+      revision,
+    );
+}
+
+/** Call it when the head of a stream was removed or has got a new ID. */
+export function sweepLater(rows: Rows, name: string, revision: Index): void {
+  rows.put({ key: sweptKey(name), value: noBytes, contentType: null }, revision);
+  arm(rows, revision);
+}
+
+const nextNames = (rows: RowReader, max: number): string[] =>
+  firstKeysIn(rows, prefixRange(sweptPrefix), max).map((key) => key.slice(sweptPrefix.length));
+
+const leftOf = (rows: RowReader, name: string) =>
+  rowsBefore(name, headOf(rows.get(headKey(name)))?.id);
+
+/** Call it when `sweepKey` has expired. Returns the number of removed rows. */
+export function sweepStreams(rows: Rows, revision: Index): number {
+  let removed = 0;
+  for (const name of nextNames(rows, sliceStreams)) {
+    const keys = firstKeysIn(rows, leftOf(rows, name), expiredPerEntry - removed);
+    for (const key of keys) rows.remove(key, "expire");
+    removed += keys.length;
+    if (removed === expiredPerEntry) break;
+    rows.remove(sweptKey(name));
+  }
+  if (nextNames(rows, 1).length > 0) arm(rows, revision);
+  return removed;
+}
+
+/** The rows of the next slice. Most `expire` commands have none, so they must not lose their sampling. */
+export const needOfSweep: StagesNeed = {
+  kind: "stages",
+  rowCount: 1,
+  isEarly: false,
+  *stages(rows) {
+    yield [{ kind: "key", key: sweepKey, use: "read" }];
+    if (rows.revisions(sweepKey) === null) return;
+    yield [{ kind: "range", range: prefixRange(sweptPrefix), limit: sliceStreams, use: "delete" }];
+    const names = nextNames(rows, sliceStreams);
+    yield names.map((name) => ({ kind: "key", key: headKey(name), use: "read" }));
+    let limit = expiredPerEntry;
+    for (const name of names) {
+      const range = leftOf(rows, name);
+      yield [{ kind: "range", range, limit, use: "delete" }];
+      limit -= firstKeysIn(rows, range, limit).length;
+      if (limit === 0) return;
+    }
+  },
+};

@@ -1,0 +1,203 @@
+/**
+ * `npm run bench -- interfaces`: the same work through the library, HTTP, the prompt and the commands, with small and large values.
+ * Each interface has three new nodes. It does all work once on the fresh nodes, and once more after they have served a load.
+ * Calls go one at a time, as those of a script do. `--only prompt,commands` selects interfaces.
+ */
+
+import { execFileSync } from "node:child_process";
+import { parseArgs } from "node:util";
+import { connect, type Client } from "../../client/client.ts";
+import { BenchCluster, kvExecutable } from "./cluster.ts";
+import { printColumns } from "./program/columns.ts";
+
+const { values: flags } = parseArgs({ options: { only: { type: "string" } } });
+
+/** `name` is a prefix of keys, and the name of a queue. */
+interface Task {
+  readonly name: string;
+  readonly value: string;
+  readonly count: number;
+}
+
+interface Target {
+  readonly kv: Client;
+  readonly origin: string;
+  /** Runs the executable, and returns its output. */
+  readonly run: (words: readonly string[], input?: string) => string;
+}
+
+const calls = ["put", "get", "add a job", "do a job"] as const;
+const bulks = ["list keys", "list jobs", "load keys", "load jobs"] as const;
+type Work = (typeof calls)[number] | (typeof bulks)[number];
+type Interface = Partial<Record<Work, (target: Target, task: Task) => unknown>>;
+
+const numbers = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
+
+async function inTurn({ count }: Task, call: (at: number) => unknown): Promise<void> {
+  for (let at = 0; at < count; at++) await call(at);
+}
+
+/** Calls with 64 in flight. */
+async function atOnce({ count }: Task, call: (at: number) => unknown): Promise<void> {
+  let next = 0;
+  await Promise.all(
+    numbers(64).map(async () => {
+      while (next < count) await call(next++);
+    }),
+  );
+}
+
+async function ask(url: string, method = "GET", body?: string | object): Promise<string> {
+  const json = typeof body === "object" && {
+    body: JSON.stringify(body),
+    headers: { "Content-Type": "application/json" },
+  };
+  const response = await fetch(url, { method, ...(typeof body === "string" ? { body } : json) });
+  if (!response.ok) throw new Error(`${method} ${url} has failed: ${await response.text()}`);
+  return response.text();
+}
+
+/** `next` is the field of a page that continues the list, and `parameter` takes it. */
+async function readPages(url: string, next: string, parameter: string): Promise<void> {
+  for (let more = ""; ;) {
+    const cursor = (JSON.parse(await ask(url + more)) as Record<string, unknown>)[next];
+    if (typeof cursor !== "string") return;
+    more = `&${parameter}=${encodeURIComponent(cursor)}`;
+  }
+}
+
+const linesOf = ({ count }: Task, line: (at: number) => string): string =>
+  numbers(count)
+    .map((at) => `${line(at)}\n`)
+    .join("");
+
+const script =
+  (line: (task: Task, at: number) => string) =>
+  ({ run }: Target, task: Task) =>
+    run(
+      ["shell"],
+      linesOf(task, (at) => line(task, at)),
+    );
+
+const library = {
+  put: ({ kv }, task) => inTurn(task, (at) => kv.put(`${task.name}/${at}`, task.value)),
+  get: ({ kv }, task) => inTurn(task, (at) => kv.get(`${task.name}/${at}`)),
+  "add a job": ({ kv }, task) => inTurn(task, () => kv.jobs(`q${task.name}`).add(task.value)),
+  "do a job": ({ kv }, task) =>
+    inTurn(task, async () => (await kv.jobs(`q${task.name}`).take())?.finish()),
+  "list keys": ({ kv }, { name }) => Array.fromAsync(kv.list({ prefix: `${name}/` })),
+  "list jobs": ({ kv }, { name }) => Array.fromAsync(kv.jobs(`q${name}`).list("due")),
+  "load keys": ({ kv }, task) => atOnce(task, (at) => kv.put(`${task.name}/${at}`, task.value)),
+  "load jobs": ({ kv }, task) => atOnce(task, () => kv.jobs(`q${task.name}`).add(task.value)),
+} satisfies Interface;
+
+const interfaces: Record<string, Interface> = {
+  library,
+  HTTP: {
+    put: ({ origin }, task) =>
+      inTurn(task, (at) => ask(`${origin}/v1/kv/${task.name}/${at}`, "PUT", task.value)),
+    get: ({ origin }, task) => inTurn(task, (at) => ask(`${origin}/v1/kv/${task.name}/${at}`)),
+    "add a job": ({ origin }, { value, ...task }) =>
+      inTurn({ value, ...task }, () => ask(`${origin}/v1/jobs/q${task.name}`, "POST", { value })),
+    "do a job": ({ origin }, task) =>
+      inTurn(task, async () => {
+        const queue = `${origin}/v1/jobs/q${task.name}`;
+        const taken = JSON.parse(await ask(`${queue}/take`, "POST", {})) as {
+          job: { token: string };
+        };
+        await ask(`${queue}/${taken.job.token}`, "DELETE");
+      }),
+    "list keys": ({ origin }, { name }) =>
+      readPages(`${origin}/v1/kv?prefix=${name}/&limit=1000`, "cursor", "cursor"),
+    "list jobs": ({ origin }, { name }) =>
+      readPages(`${origin}/v1/jobs/q${name}/list?state=due&limit=1000`, "next", "after"),
+    "load keys": ({ origin }, task) =>
+      atOnce(task, (at) => ask(`${origin}/v1/kv/${task.name}/${at}`, "PUT", task.value)),
+    "load jobs": ({ origin }, task) =>
+      atOnce(task, () => ask(`${origin}/v1/jobs/q${task.name}`, "POST", { value: task.value })),
+  },
+  prompt: {
+    put: script(({ name, value }, at) => `put ${name}/${at} ${value}`),
+    get: script(({ name }, at) => `get ${name}/${at}`),
+    "add a job": script(({ name, value }) => `job add q${name} ${value}`),
+    "list keys": ({ run }, { name }) => run(["shell"], `list ${name}/\n`),
+    "list jobs": ({ run }, { name }) => run(["shell"], `job list q${name}\n`),
+  },
+  commands: {
+    put: ({ run }, task) => inTurn(task, (at) => run(["put", `${task.name}/${at}`, task.value])),
+    get: ({ run }, task) => inTurn(task, (at) => run(["get", `${task.name}/${at}`])),
+    "add a job": ({ run }, task) =>
+      inTurn(task, () => run(["job", "add", `q${task.name}`, task.value])),
+    "do a job": ({ run }, task) =>
+      inTurn(task, () => run(["job", "take", `q${task.name}`, "--", "true"])),
+    "list keys": ({ run }, { name }) => run(["list", `${name}/`]),
+    "list jobs": ({ run }, { name }) => run(["job", "list", `q${name}`]),
+    "load keys": ({ run }, { name, value, count }) =>
+      run(
+        ["import", "-"],
+        linesOf({ name, value, count }, (at) => JSON.stringify({ key: `${name}/${at}`, value })),
+      ),
+  },
+};
+
+const sizes = [
+  { size: "100 B", value: "x".repeat(100), callCount: 200, bulkCount: 5_000 },
+  { size: "100 KB", value: "x".repeat(100_000), callCount: 50, bulkCount: 100 },
+];
+
+/** For each work and size: the microseconds of one item in each column. */
+const rows = new Map<string, Map<string, number>>();
+
+async function measureAll(column: string, ways: Interface, target: Target): Promise<void> {
+  for (const { size, value, callCount, bulkCount } of sizes) {
+    const name = `${column}${size}`.replaceAll(/\W/g, "");
+    // A command starts a process for each call.
+    const single = { name, value, count: ways === interfaces["commands"] ? 5 : callCount };
+    const bulk = { name: `${name}bulk`, value, count: bulkCount };
+    for (const work of [...calls, "load keys", "load jobs", "list keys", "list jobs"] as const) {
+      const task = bulks.some((each) => each === work) ? bulk : single;
+      const way = ways[work];
+      if (way === undefined && task === bulk) await library[work](target, task);
+      if (way === undefined) continue;
+      const beganMs = performance.now();
+      await way(target, task);
+      const us = (1_000 * (performance.now() - beganMs)) / task.count;
+      console.error(`${column}: ${work}, ${size}: ${us.toFixed(0)} µs`);
+      const row = `${work}\t${size}`;
+      rows.set(row, (rows.get(row) ?? new Map<string, number>()).set(column, us));
+    }
+  }
+}
+
+const columns: string[] = [];
+for (const name of flags.only?.split(",") ?? Object.keys(interfaces)) {
+  const ways = interfaces[name];
+  if (ways === undefined) throw new Error(`the interfaces are ${Object.keys(interfaces).join()}`);
+  const cluster = await BenchCluster.start(3);
+  const origin = `http://127.0.0.1:${(await cluster.leader()).httpPort}`;
+  const kv = connect(origin);
+  const run: Target["run"] = (words, input = "") =>
+    execFileSync(kvExecutable, words, {
+      input,
+      env: { ...process.env, KV_ENDPOINTS: origin, KV_EXECUTABLE: undefined },
+      stdio: "pipe",
+      encoding: "utf8",
+      maxBuffer: 1 << 30,
+    });
+  await measureAll(`${name}, fresh`, ways, { kv, origin, run });
+  const load = { name: "load", value: "x", count: 15_000 };
+  await library["load keys"]({ kv, origin, run }, load);
+  await library["load jobs"]({ kv, origin, run }, load);
+  await measureAll(`${name}, warm`, ways, { kv, origin, run });
+  columns.push(`${name}, fresh`, `${name}, warm`);
+  await kv.close();
+  cluster.end();
+}
+console.log("Microseconds for each key or job\n");
+printColumns([
+  ["work", "value", ...columns],
+  ...Array.from(rows, ([row, cells]) => [
+    ...row.split("\t"),
+    ...columns.map((column) => cells.get(column)?.toFixed(0) ?? ""),
+  ]),
+]);

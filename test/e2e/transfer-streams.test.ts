@@ -1,0 +1,138 @@
+/** Streams in `kv export` and `kv import`. */
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { connect } from "../../client/client.ts";
+import {
+  fillSampleStreams,
+  onStream,
+  streamsIn,
+  textAfter,
+} from "../node/shards/sample-streams.ts";
+import { Cluster } from "./cluster.ts";
+import { createKeyspaceAt, outcomeAt } from "./keyspaces.ts";
+import { scenario, shared, type Scope } from "./scope.ts";
+
+const cluster = shared((scope) => Cluster.start(scope, { size: 1 }));
+const client = () => connect(`127.0.0.1:${cluster().node(1).httpPort}`);
+const imported = (scope: Scope, lines: readonly string[], flags = "") =>
+  outcomeAt(scope, cluster(), `import ${flags}`.trim(), { input: lines.join("") });
+const exported = async (scope: Scope, words: string): Promise<string[]> =>
+  (await outcomeAt(scope, cluster(), `export ${words}`)).match(/\{"k.*\n/g) ?? [];
+
+scenario("streams move from shards to shards, and a saved offset continues", async (scope) => {
+  using kv = client();
+  await createKeyspaceAt(cluster().node(1), { name: "from", shards: 3, replicas: 1 });
+  await createKeyspaceAt(cluster().node(1), { name: "to", shards: 2, replicas: 1 });
+  const check = await fillSampleStreams(kv.keyspace("from"));
+  await kv.keyspace("from").put("chats/1", "key");
+  const lines = await exported(scope, "--keyspace from");
+  assert.is(await imported(scope, lines, "--keyspace to"), "0 imported 1 key and 3 streams\n");
+  await check(kv.keyspace("to"));
+  assert.is(await imported(scope, lines, "--keyspace to"), "0 imported 1 key and 3 streams\n");
+  assert.is(await textAfter(kv.keyspace("to"), "chats/1"), "abc");
+  assert.is((await exported(scope, "--keyspace from --skip-streams")).length, 1);
+});
+
+scenario(
+  "an export has the bytes, the owner and the date, of the instant of its keys",
+  async (scope) => {
+    using kv = client();
+    const contentType = "application/octet-stream";
+    await onStream(kv, "one/a", {
+      op: "restartStream",
+      owner: "job",
+      contentType,
+      expiresAt: "2999-01-01T00:00Z",
+    });
+    const large = { valueBase64: Buffer.alloc(1 << 20, 0xff).toString("base64"), contentType };
+    for (let nth = 0; nth < 2; nth++) await onStream(kv, "one/a", large);
+    await onStream(kv, "one/empty", { op: "createStream", close: true });
+    const { revision } = await kv.put("one/key", "1");
+    await onStream(kv, "one/a", { op: "deleteStream" }, { value: "later" });
+    await onStream(kv, "one/later", { value: "later" });
+    const lines = await exported(scope, `one/ --revision ${revision}`);
+    assert.is(lines.length, 7);
+    assert.match(lines[0] ?? "", /"expiresAtMs":32472144000000,.*"owner":"job"/);
+    assert.match(await imported(scope, lines, "--prefix copy/"), /^0 imported 1 key and 2 streams/);
+    const bare = (all: string[]) => all.join("").replaceAll(/copy\/|"expiresInMs":\d+/g, "");
+    assert.ok(bare(await exported(scope, "copy/")) === bare(lines));
+  },
+);
+
+const offset = (at: number): string =>
+  ["7", at.toString(16)].map((hex) => hex.padStart(14, "0")).join("_");
+
+/** The lines of a stream with one append for each character. */
+function linesOf(
+  kvStream: string,
+  text: string,
+  { first = 0, closed = false, ...settings } = {},
+): string[] {
+  const appends = Array.from(text, (value, at) => ({
+    after: offset(first + at),
+    offset: offset(first + at + 1),
+    value,
+  }));
+  const start = { first: offset(first), contentType: "text/plain", ...settings };
+  return [start, ...appends, { last: offset(first + text.length), closed }].map(
+    (part) => `${JSON.stringify({ kvStream, ...part })}\n`,
+  );
+}
+
+scenario("an import continues its own stream, and leaves any other one as it is", async (scope) => {
+  using kv = client();
+  const text = "x".repeat(200);
+  const lines = linesOf("long", text, { closed: true });
+  const file = join(scope.temporaryDirectory(), "cut.ndjson");
+  writeFileSync(file, lines.slice(0, -1).join(""));
+  assert.match(
+    await imported(scope, [], file),
+    /^2 .*lacks the last line of the stream long.*nothing was imported/,
+  );
+  assert.match(
+    await imported(scope, lines.toSpliced(150, 1)),
+    /^2 .*line 151 does not continue.*--from-line 1\n/,
+  );
+  assert.is(await textAfter(kv, "long"), text.slice(0, 127));
+  assert.match(await imported(scope, lines), /^0 /);
+  assert.is(await textAfter(kv, "long"), text);
+
+  const others = { bytes: "ax", settings: "ab", closed: "a", longer: "abcd" };
+  const stored = Object.entries(others).flatMap(([name, own]) =>
+    linesOf(name, own, { closed: name === "closed", ...(name === "settings" && { keepMs: 1e9 }) }),
+  );
+  await imported(scope, stored);
+  await onStream(kv, "start", { value: "a" });
+  const all = Object.entries({ ...others, start: "a" });
+  const input = all.flatMap(([name]) => linesOf(name, "abc", { closed: true }));
+  assert.match(
+    await imported(scope, input),
+    /^1 kv: 5 streams exist with other content: bytes, .*\n.*--replace/,
+  );
+  assert.match(await imported(scope, input, "--if-absent"), /^0 [^]*5 streams exist already/);
+  for (const [name, own] of all) assert.is(await textAfter(kv, name), own);
+  assert.match(await imported(scope, input, "--replace"), /^0 imported 0 keys and 5 streams/);
+  for (const [name] of all) assert.is(await textAfter(kv, name, offset(1)), "bc");
+});
+
+scenario("a trimmed offset stays lost, and a stream past its date is skipped", async (scope) => {
+  using kv = client();
+  const dated = { expiresAtMs: Date.UTC(2001, 0), expiresInMs: 600_000, first: 0 };
+  const lines = [...linesOf("trimmed", "cd", { first: 2 }), ...linesOf("dated", "a", dated)];
+  assert.match(
+    await imported(scope, lines),
+    /^0 imported 0 keys and 1 stream\n.*1 stream is past its date/,
+  );
+  assert.equal(await Promise.all([1, 2].map((at) => textAfter(kv, "trimmed", offset(at)))), [
+    410,
+    "cd",
+  ]);
+  assert.equal(await streamsIn(kv, "name=dated"), []);
+  assert.match(await imported(scope, lines, "--hold-dates"), /^0 imported 0 keys and 2 streams/);
+  assert.is(await textAfter(kv, "dated"), "a");
+});
+
+test.run();

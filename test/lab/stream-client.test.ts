@@ -1,0 +1,191 @@
+/** `kv.stream`: its writes, `read` and `respond`. The nodes are simulated. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { z } from "zod";
+import { bytes, json, text } from "../../client/client.ts";
+import { simulate } from "../../lab/simulate.ts";
+import { story, until } from "./job-scene.ts";
+import { rejection, relayedClient } from "./relayed-client.ts";
+import { follower, stored } from "./stream-scene.ts";
+
+const numbers = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
+
+story("a message is one JSON value, and follows the rules of typed stores", async ({ kv }) => {
+  const any = kv.stream("a/b c?");
+  const messages = [[1, 2], [], null, "text", { id: 12345678901234567890n }];
+  for (const message of messages) await any.append(message);
+  assert.equal(await stored(any), messages);
+  const typed = kv.stream("typed", z.object({ n: z.number().default(1) }));
+  await typed.append({} as never);
+  for (const call of [typed.append({ n: "1" } as never), any.append(NaN), any.append(undefined)])
+    assert.is((await rejection(call)).code, "bad_request");
+  assert.equal(await stored(kv.stream("typed")), [{ n: 1 }]);
+  assert.is((await rejection(stored(kv.stream(any.name, z.string())))).code, "undecodable");
+});
+
+story("text and bytes keep every byte, and other codecs are rejected", async ({ kv }) => {
+  const [lines, raw] = [kv.stream("lines", text), kv.stream("raw", bytes)];
+  const array = Uint8Array.of(0, 255);
+  const appends = [lines.append("a\r\n"), lines.append("b"), raw.append(array)];
+  array.fill(7);
+  await Promise.all(appends);
+  assert.equal(await stored(lines), ["a\r\nb"]);
+  assert.equal([...((await stored(raw))[0] ?? [])], [0, 255]);
+  assert.is((await rejection(stored(kv.stream("lines")))).code, "undecodable");
+  assert.throws(() => kv.stream("own", { ...bytes, decode: (all) => all }), /only JSON keeps/);
+  assert.throws(() => kv.stream("own", json(), { kep: "1d" } as never), /no option `kep`/);
+});
+
+story("appends share requests, and keep the order of the program", async (lab) => {
+  let requests = 0;
+  const { kv } = relayedClient(lab, (_, send) => (requests++, send()), { sharesRequests: true });
+  const calls = numbers(300).map((n) => kv.stream("s").append(n));
+  const closing = kv.stream("s").close();
+  assert.equal(await stored(kv.stream("s")), numbers(300));
+  const offsets = (await Promise.all(calls)).map(({ offset }) => offset);
+  await closing;
+  assert.equal([...new Set(offsets)].toSorted(), offsets);
+  assert.ok(requests < 15, `${requests} requests`);
+});
+
+story("create, info, close and delete", async ({ kv }) => {
+  const stream = kv.stream("s");
+  assert.is(await stream.info(), undefined);
+  assert.is((await rejection(stored(stream))).code, "not_found");
+  assert.equal(
+    [await stream.create(), await stream.create()],
+    [{ created: true }, { created: false }],
+  );
+  const { offset } = await stream.append(1);
+  await stream.close();
+  assert.equal(await stream.info(), { offset, isClosed: true, contentType: "application/json" });
+  assert.is((await rejection(stream.append(2))).code, "conflict");
+  assert.is((await rejection(stream.read({ after: "7" }).next())).field, "after");
+  assert.equal(
+    [await stream.delete(), await stream.delete()],
+    [{ deleted: true }, { deleted: false }],
+  );
+});
+
+story("an append commits with its transaction, or not at all", async ({ kv }) => {
+  const stream = kv.stream<number>("s");
+  await kv.typed(json(), "p/").txn().and(stream.appending(1)).and(kv.jobs("q").adding("")).commit();
+  await kv.txn().when({ key: "k", exists: true }).and(stream.appending(2)).commit();
+  await kv.transact((tx) => {
+    tx.append(stream, 3);
+    tx.and(stream.closing());
+  });
+  await rejection(kv.transact((tx) => tx.do({ op: "incr", key: "k" }).append(stream, 4)));
+  assert.equal([await stored(stream), await kv.get("k")], [[1, 3], undefined]);
+});
+
+story("a trimmed offset is an error, and another stream is a restart", async (lab) => {
+  const stream = lab.kv.stream("s", json(), { keep: "5s" });
+  const { offset } = await stream.append(1);
+  await stream.append(2);
+  await lab.sleep("10s");
+  await stream.append(3);
+  assert.is((await rejection(stream.read({ after: offset }).next())).code, "compacted");
+  assert.equal(await stored(stream), [3]);
+  await stream.delete();
+  await stream.append(4);
+  const { value } = await stream.read({ after: offset }).next();
+  assert.equal([value?.messages, value?.isRestart], [[4], true]);
+});
+
+story("a live read waits through silence, and ends with its signal or `return`", async (lab) => {
+  const stream = lab.kv.stream("s");
+  await stream.append(1);
+  const stop = new AbortController();
+  const [left, aborted] = [stream.read({ after: "now" }), stream.read({ signal: stop.signal })];
+  const next = left.next();
+  await lab.sleep("50s");
+  await stream.append(2);
+  assert.equal((await next).value?.messages, [2]);
+  const waiting = left.next();
+  await left.return();
+  assert.is((await waiting).done, true);
+  await aborted.next();
+  stop.abort();
+  assert.is((await rejection(aborted.next())).code, "aborted");
+});
+
+const get = (query = "", init: RequestInit = {}) => new Request(`http://app/r${query}`, init);
+const ofEventSource = { headers: { Accept: "text/event-stream" } };
+
+const messagesIn = (events: string): unknown[] =>
+  [...events.matchAll(/event: data\ndata: ?(.*)/g)].flatMap(([, data]) => JSON.parse(data ?? ""));
+
+for (const keyspace of [undefined, { shards: 2 }]) {
+  test(`writers and readers outlast the death of each node, ${keyspace ? "with" : "without"} shards`, () =>
+    simulate({ nodes: 3, seeds: 2, ...(keyspace && { keyspace }) }, async (lab) => {
+      const stream = lab.kv.stream<number>("s/1");
+      await stream.create();
+      const reader = follower(stream);
+      const events = (await stream.respond(get("", ofEventSource))).text();
+      let count = 0;
+      for (const node of lab.nodes) {
+        const appends = numbers(20).map(() => stream.append(count++));
+        await lab.sleep(lab.random() * 10);
+        node.kill();
+        await Promise.all(appends);
+        await until(lab, () => reader.shown.length >= count);
+        node.start();
+        await lab.sleep("3s");
+      }
+      for (const node of lab.nodes) node.kill();
+      await lab.sleep("40s");
+      for (const node of lab.nodes) node.start();
+      await stream.append(count++);
+      await stream.close();
+      assert.equal([await reader.ended, reader.restarts], ["closed", 0]);
+      assert.equal(reader.shown, numbers(count));
+      assert.equal(messagesIn(await events), numbers(count));
+    }));
+}
+
+story("`respond` only reads, and keeps stored text harmless", async ({ kv }) => {
+  const page = kv.stream("secret-name", { ...text, contentType: "text/html" });
+  const missing = await page.respond(get());
+  assert.is(missing.status, 404);
+  assert.not.match(await missing.text(), "secret-name");
+  assert.is((await page.respond(get("", ofEventSource))).status, 404);
+  const { offset } = await page.append("<script>");
+  const response = await page.respond(get("?offset=-1&level=local", { headers: { Cookie: "a" } }));
+  assert.is(await response.text(), "<script>");
+  assert.equal(Object.fromEntries(response.headers), {
+    "cache-control": "no-store, no-transform",
+    "content-security-policy": "default-src 'none'; sandbox",
+    "content-type": "text/html",
+    "cross-origin-resource-policy": "same-origin",
+    "stream-next-offset": offset,
+    "stream-up-to-date": "true",
+    "x-content-type-options": "nosniff",
+  });
+  const head = await page.respond(get("", { method: "HEAD" }));
+  assert.equal([head.headers.get("stream-next-offset"), head.body], [offset, null]);
+  const statuses = [
+    get("", { method: "DELETE" }),
+    get("?offset=x"),
+    get(`?offset=${"f".padStart(14, "0")}_${"0".repeat(14)}&live=sse`),
+    get(`?offset=${offset}&live=long-poll`),
+  ].map(async (request) => (await page.respond(request)).status);
+  assert.equal(await Promise.all(statuses), [405, 400, 410, 204]);
+});
+
+story(
+  "`respond` continues after `Last-Event-ID`, and ends if the stream is deleted",
+  async (lab) => {
+    const stream = lab.kv.stream("s");
+    const { offset } = await stream.append(1);
+    await stream.append(2);
+    const headers = { "Last-Event-ID": offset };
+    const events = (await stream.respond(get("?offset=-1&live=sse", { headers }))).text();
+    await lab.sleep("1s");
+    await stream.delete();
+    assert.equal(messagesIn(await events), [2]);
+  },
+);
+
+test.run();

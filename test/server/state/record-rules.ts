@@ -1,0 +1,87 @@
+/**
+ * Checks the rules for debounced jobs and for suspended jobs of groups. Jobs under a hold have other rules, so a comparison with
+ * them cannot check these.
+ */
+
+import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import type { Command } from "../../../server/state/commands/command.ts";
+import { isInJobGroupLane, isWallLane, neverMs } from "../../../server/state/commands/job-rows.ts";
+import type { Row } from "../../../server/state/commands/row.ts";
+import type { TransactionOperation } from "../../../server/state/commands/transaction.ts";
+import type { Job } from "../../../server/state/jobs/job-record.ts";
+import { hasBegun } from "../../../server/state/jobs/job-state.ts";
+import { isDebounced } from "../../../server/state/jobs/reused-ids.ts";
+import type { execute } from "../../../server/state/keys/execute.ts";
+import { jobInRow, keysOfJob } from "./key-form.ts";
+
+/** The jobs of the queue `q`, with their values. */
+export const recordsIn = (stored: ReadonlyMap<string, Row>): Job[] =>
+  [...stored.values()].flatMap((row) => {
+    const job = jobInRow(row);
+    if (job?.queue !== "q") return [];
+    return { ...job, value: keysOfJob(job, (key) => stored.get(key))[1].value };
+  });
+
+interface Entry {
+  readonly command: Command;
+  readonly result: ReturnType<typeof execute>;
+  readonly before: readonly Job[];
+  readonly after: readonly Job[];
+}
+
+const isDeferred = (job: Job): boolean => isDebounced(job) && job.dueMs === neverMs;
+const isApart = ({ lane, state }: Job): boolean =>
+  isWallLane(lane) && state.suspension?.isApart === true;
+const siblingsOf = (job: Job, jobs: readonly Job[]): Job[] =>
+  jobs.filter(({ id, state }) => id !== job.id && state.id === job.state.id);
+
+const cases = ["replaced", "deferred", "released", "apart", "kept its place", "rejoined"] as const;
+
+export class RecordRules {
+  /** The cases that no entry has reached. */
+  readonly unreached = new Set<(typeof cases)[number]>(cases);
+
+  check(entry: Entry): void {
+    const { command, result, before, after } = entry;
+    for (const job of after) {
+      const earlier = before.find(({ id }) => id === job.id);
+      if (isDeferred(job)) {
+        this.unreached.delete("deferred");
+        const isFirst = siblingsOf(job, after).every(isDeferred);
+        assert.ok(!isFirst, `${job.id} is deferred, but waits for no job`);
+      } else if (earlier && isDeferred(earlier)) this.unreached.delete("released");
+    }
+    // In an entry with several operations, the jobs between two operations are unknown.
+    if (command.op !== "transaction" || command.then.length !== 1) return;
+    if (result.op === "transaction" && result.results.length === 1)
+      this.#checkOperation(command.then[0] as TransactionOperation, entry);
+  }
+
+  #checkOperation(operation: TransactionOperation, { result, before, after }: Entry): void {
+    const [done] = result.op === "transaction" ? result.results : [];
+    const jobWith = (token: string | null) => after.find(({ id }) => token?.endsWith(`-${id}`));
+    if (operation.op === "putJob" && done?.op === "putJob") {
+      const job = jobWith(done.token);
+      if (job === undefined || !isDebounced(job) || !operation.token.endsWith("t")) return;
+      if (!done.isAdded) this.unreached.delete("replaced");
+      assert.equal(Buffer.compare(job.value as Uint8Array, operation.value), 0, "a value is lost");
+    }
+    if (operation.op === "moveJob" && operation.move.kind === "suspend" && done?.op === "moveJob") {
+      const job = jobWith(done.token);
+      // The same entry wakes the job if its steps have enough records.
+      if (job?.state.group === undefined || !isWallLane(job.lane)) return;
+      assert.equal(isApart(job), job.state.groupMax !== 1);
+      this.unreached.delete(isApart(job) ? "apart" : "kept its place");
+    }
+    for (const job of after) {
+      const earlier = before.find(({ id }) => id === job.id);
+      if (earlier === undefined || earlier.token === job.token) continue;
+      if (isApart(earlier) && isInJobGroupLane(job.lane)) this.unreached.delete("rejoined");
+      if (operation.op !== "nextJobs" || job.state.isTaken !== true) continue;
+      if (!isDebounced(job) || hasBegun(earlier.state)) continue;
+      const begun = siblingsOf(job, after).filter(({ state }) => hasBegun(state));
+      assert.deepEqual(begun, [], `${job.id} has begun beside another job of its id`);
+    }
+  }
+}
