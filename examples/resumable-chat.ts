@@ -28,9 +28,8 @@ const { MODEL_URL, PORT = "3000" } = process.env;
 const kv = connect(KV_ENDPOINTS.split(","));
 const chat = kv.stream("chat/messages", json<Message>(), { keep: "30d" });
 const questions = kv.jobs("chat/questions", json<string>());
-/** The chat keeps the whole answer. The date ends the readers of a reply whose last worker has died. */
-const replyTo = (id: string) =>
-  kv.stream(`chat/replies/${id}`, json<string>(), { expiresAt: Date.now() + 3_600_000 });
+/** The chat keeps the whole answer, so a reply may expire. */
+const replyTo = (id: string) => kv.stream(`chat/replies/${id}`, json<string>(), { ttl: "1h" });
 
 // ------------------------------------------------------------------ the worker
 
@@ -129,8 +128,7 @@ async function route(request: Request): Promise<Response> {
   const [id, question] = [crypto.randomUUID(), await request.text()];
   await kv.transact((tx) => {
     tx.append(chat, { id, role: "question", text: question });
-    tx.add(questions, question, { id, retry: ["1s", "5s"] });
-    tx.and(replyTo(id).creating());
+    tx.add(questions, question, { id, retry: ["1s", "5s"], output: replyTo(id) });
   });
   return new Response(null, { status: 204 });
 }

@@ -5,25 +5,21 @@
  *   it returns                      its writes are awaited, and its commit closes the stream
  *   it throws, or has a conflict    the stream stays open for the next run
  *   it fails for good               the stream is deleted, so readers get an error, and neither wait nor keep half of an output
+ *   its job ends meanwhile          the nodes delete the stream (`server/state/jobs/job-outputs.ts`)
  *   another program ends it         the step fails for good, because its next run would undo that close or deletion
  *
  * Each request is conditional on the token of the job, so a lost worker changes nothing. Each write also names the last offset, so
  * it can be repeated after an outage.
  */
 
-import {
-  checkSameClient,
-  partsOfCommit,
-  type StreamOperation,
-  type Transaction,
-} from "../keys/transaction.ts";
+import { partsOfCommit, type StreamOperation, type Transaction } from "../keys/transaction.ts";
 import { fetchPage } from "../streams/stream-pages.ts";
-import { partsOfStream, type Stream, type StreamParts } from "../streams/stream.ts";
+import type { Stream, StreamParts } from "../streams/stream.ts";
 import { base64Of, bytesOf } from "../values/bytes.ts";
 import { badArgument, isOutage, KvError } from "../values/error.ts";
 import { shardHash } from "../wire/shard-key.ts";
+import { partsOfOutput } from "./added-output.ts";
 import type { JobCustody } from "./job-custody.ts";
-import { queueOfPath } from "./job-port.ts";
 import type { Patience } from "./outages.ts";
 
 /** The result of `job.output`. */
@@ -71,8 +67,9 @@ const isTaken = (error: unknown): boolean =>
   (KvError.is(error, "conflict") || KvError.is(error, "not_found")) &&
   /\b(?:close|owner|stream)$/.test(error.field ?? "");
 
-function ownerOf({ custody: { held }, step }: OutputTerms): string {
-  const owner = [queueOfPath(held.path), held.id, step].map(encodeURIComponent).join("/");
+/** The nodes add the queue and the id of the job. */
+function ownerOf({ step }: OutputTerms): string {
+  const owner = encodeURIComponent(step);
   if (owner.length <= ownerLengthMax) return owner;
   const hashes = ["a", "b", "c", "d"].map((salt) => shardHash(salt + owner).toString(36));
   return [owner.slice(0, 200), ...hashes].join(" ");
@@ -202,11 +199,7 @@ export class StepOutputs {
   }
 
   async open<T>(stream: Stream<T>): Promise<JobOutput<T>> {
-    if (typeof (stream as Partial<Stream<T>> | null)?.[partsOfStream] !== "function")
-      throw wrongUse("`output` takes a stream, as in `job.output(kv.stream(name))`", "stream");
-    const parts = stream[partsOfStream]();
-    const { client } = this.#terms.custody.port.txn()[partsOfCommit];
-    checkSameClient(client, parts.port.txn()[partsOfCommit].client, "stream");
+    const parts = partsOfOutput<T>(stream, this.#terms.custody.port.txn(), "stream");
     if (!this.#isRunning) throw wrongUse("the step has ended; await its work", "job");
     if (this.#present.has(parts.name))
       throw wrongUse("the step already has this output; call `output` once, and keep it", "stream");

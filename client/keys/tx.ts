@@ -1,6 +1,6 @@
 /** The argument of a transaction's function. It reads through `tx-reads.ts`, and collects the writes for the commit. */
 
-import type { AddOptions, GroupOptions } from "../requests/new-job.ts";
+import type { AddOptions, GroupOptions, OutputOptions } from "../requests/new-job.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { bytesOf } from "../values/bytes.ts";
 import type { ExpiryDate } from "../values/date.ts";
@@ -50,7 +50,10 @@ export interface ListInTx<Item, Query> {
 
 /** A queue from `kv.jobs`. */
 export interface QueueInTx<Value> {
-  adding(value: Value, options?: AddOptions & GroupOptions): PreparableCommit<unknown>;
+  adding(
+    value: Value,
+    options?: AddOptions & GroupOptions & OutputOptions,
+  ): PreparableCommit<unknown>;
 }
 
 /** A stream from `kv.stream`. */
@@ -171,7 +174,7 @@ export class Tx {
   add<Value>(
     queue: QueueInTx<Value>,
     value: NotInferred<Value>,
-    options?: AddOptions & GroupOptions,
+    options?: AddOptions & GroupOptions & OutputOptions,
   ): void {
     this.#run.adding((txn) => {
       if (typeof (queue as Partial<typeof queue> | null)?.adding !== "function")

@@ -146,7 +146,9 @@ export class EffectInputs {
     { queue, value }: { readonly queue: string; readonly value: string },
     options: unknown,
   ): { delayMs: number; retryMs: number[] | undefined; others: AddOptions } {
-    const { delay, retry, ...given } = this.options(options, namesOf("jobs.add"));
+    // A method has no client, and so no stream.
+    const names = namesOf("jobs.add").filter((name) => name !== "output");
+    const { delay, retry, ...given } = this.options(options, names);
     const others = this.#labeled(() => checkedJobOptions(queue, value, given));
     if (delay !== undefined && others.at !== undefined)
       throw this.#bad("`at` and `delay` are both given; give one of them");

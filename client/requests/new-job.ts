@@ -46,6 +46,14 @@ export interface GroupOptions {
   readonly groupMax?: number;
 }
 
+export interface OutputOptions {
+  /**
+   * A stream from `kv.stream`. It is created with the job, so that a reader finds it before a step writes it through `job.output`.
+   * If the job ends before a step has closed the stream, its readers get `not_found`. It needs `id`.
+   */
+  readonly output?: { readonly name: string; creating(): unknown } | undefined;
+}
+
 /** A number stands for its text, so 7 and "7" are the same id. */
 export type JobId = string | number;
 

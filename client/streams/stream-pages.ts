@@ -23,7 +23,9 @@ export interface StreamSource {
   readonly name: string;
 }
 
-export type StreamQuery = { readonly [Name in "offset" | "live" | "cursor"]?: string | undefined };
+export type StreamQuery = {
+  readonly [Name in "offset" | "live" | "cursor" | "level" | "max_stale"]?: string | undefined;
+};
 
 export interface StreamPage {
   readonly bytes: Uint8Array;

@@ -4,13 +4,13 @@
  */
 
 import { abortedBy } from "../requests/limit.ts";
-import type { CallOptions } from "../requests/options.ts";
+import type { RecencyOptions } from "../requests/options.ts";
 import { errorWith, isOutage, KvError } from "../values/error.ts";
 import { pause } from "../values/time.ts";
 import type { MessageForm } from "./message-form.ts";
-import { fetchPage, type StreamPage, type StreamSource } from "./stream-pages.ts";
+import { fetchPage, type StreamPage, type StreamQuery, type StreamSource } from "./stream-pages.ts";
 
-export interface StreamReadOptions extends CallOptions {
+export interface StreamReadOptions extends Omit<RecencyOptions, "minRevision"> {
   /** The `offset` of a batch, or `now`. Default: before the oldest message. */
   readonly after?: string | null | undefined;
   /** With false, the read ends after the last stored message. Default: it waits for messages until the stream is closed. */
@@ -31,6 +31,7 @@ export interface StreamBatch<T> {
 interface Reading {
   readonly offset: string;
   readonly isLive: boolean;
+  readonly recency: StreamQuery;
   readonly signal: AbortSignal;
 }
 
@@ -40,11 +41,12 @@ export const retryPauseMs = 200;
 export async function* batchesOf<T>(
   source: StreamSource,
   form: MessageForm<T>,
-  { offset, isLive, signal }: Reading,
+  { offset, isLive, recency, signal }: Reading,
 ): AsyncGenerator<StreamBatch<T>, void> {
   await source.port.afterWrites(source.name, { signal });
   for (let last: StreamPage | null = null; ;) {
-    const next: Place = { offset: last?.offset ?? offset, waits: last?.isAtEnd === true, signal };
+    const waits: boolean = last?.isAtEnd === true;
+    const next: Place = { offset: last?.offset ?? offset, waits, recency, signal };
     let page: StreamPage & { readonly isRestart: boolean };
     try {
       page = await pageAfter(source, next);
@@ -66,21 +68,23 @@ export async function* batchesOf<T>(
 interface Place {
   readonly offset: string;
   readonly waits: boolean;
+  readonly recency: StreamQuery;
   readonly signal: AbortSignal;
 }
 
 const startOf = (offset: string): string | undefined => offset.split("_")[0];
 
-async function pageAfter(source: StreamSource, { offset, waits, signal }: Place) {
+async function pageAfter(source: StreamSource, { offset, waits, recency, signal }: Place) {
   try {
     const live = waits ? "long-poll" : undefined;
-    return { ...(await fetchPage(source, { offset, live }, signal)), isRestart: false };
+    return { ...(await fetchPage(source, { offset, live, ...recency }, signal)), isRestart: false };
   } catch (error) {
     if (KvError.is(error, "bad_request") && error.field === "offset") {
       const message = "`after` is no offset; use the `offset` of a batch, or `now`";
       throw errorWith(error, { message, field: "after" });
     }
     if (!KvError.is(error, "compacted")) throw error;
+    // Old data might have an earlier run of the stream, so this read is linearizable.
     const first = await fetchPage(source, { offset: "-1" }, signal);
     if (startOf(first.offset) !== startOf(offset)) return { ...first, isRestart: true };
     const message = `the stream ${JSON.stringify(source.name)} no longer has the messages after this offset; read it again without \`after\``;

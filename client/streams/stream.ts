@@ -21,7 +21,7 @@
 import type { StreamOperation, Transaction } from "../keys/transaction.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import type { CallOptions, WriteCallOptions } from "../requests/options.ts";
-import { wellFormed } from "../requests/request-parts.ts";
+import { recencyParameters, wellFormed } from "../requests/request-parts.ts";
 import type { Codec } from "../values/codec.ts";
 import { dateMsOf, type ExpiryDate } from "../values/date.ts";
 import { badArgument, KvError } from "../values/error.ts";
@@ -141,13 +141,14 @@ export class Stream<T = unknown> {
    * outages. Throws `not_found` if the stream is missing or gets deleted, and `compacted` if `keep` has deleted unread messages.
    */
   read(options: StreamReadOptions = {}): AsyncGenerator<StreamBatch<T>, void> {
-    const { after, live, signal } = checkOptions("stream.read", options);
+    const { after, live, signal, ...recency } = checkOptions("stream.read", options);
     if (typeof (live ?? true) !== "boolean") throw badArgument("`live` is true or false", "live");
     const offset = wellFormed(after ?? "-1", "after");
     return stoppable((stop) =>
       batchesOf(this.#parts, this.#parts.form, {
         offset,
         isLive: live ?? true,
+        recency: recencyParameters(recency),
         signal: signal ? AbortSignal.any([signal, stop]) : stop,
       }),
     );

@@ -138,6 +138,102 @@ story("a step that fails before `output` deletes the output of an earlier run", 
   assert.is(await reader.ended, "not_found");
 });
 
+for (const place of ["waits", "runs"]) {
+  for (const act of ["cancel", "delete"] as const) {
+    story(`readers get an error after the ${act} of a job that ${place}`, async (lab) => {
+      const [jobs, reply] = [lab.kv.jobs("q"), lab.kv.stream("reply")];
+      await (place === "runs" ? begin(lab) : jobs.add("", { id: "j", output: reply }));
+      const reader = follower(reply);
+      const handler = (job: ResumableJob) =>
+        job.step("s", async () => {
+          await (await job.output(lab.kv.stream("reply"))).write("half");
+          await until(lab, () => job.signal.aborted);
+        });
+      const worker = place === "runs" ? startWorker(jobs, handler) : null;
+      await (worker ? until(lab, () => reader.shown.length > 0) : lab.sleep("1s"));
+      assert.ok(await reply.info());
+      await (act === "cancel" ? jobs.cancel("j", { running: true }) : jobs.delete());
+      assert.is(await reply.info(), undefined);
+      assert.is(await reader.ended, "not_found");
+      await worker?.stop();
+    });
+  }
+}
+
+for (const cause of ["death", "timeout"]) {
+  story(`after a ${cause} in the last attempt, only the open output is deleted`, async (lab) => {
+    const { jobs, reader } = await begin(lab, []);
+    let isDead = false;
+    const { kv } = relayedClient(lab, (_, send) => (isDead ? refusal(503, "no_leader") : send()));
+    const handler = async (job: ResumableJob) => {
+      await job.step("a", async () => void (await job.output(kv.stream("whole"))).write(1));
+      await job.step("b", async () => {
+        await (await job.output(kv.stream("reply"))).write("half");
+        isDead = cause === "death";
+        await lab.sleep("20s");
+      });
+    };
+    const limits = cause === "death" ? { ttl: "2s" } : { timeout: "5s" };
+    const first = startWorker(kv.jobs("q"), handler, limits);
+    await until(lab, () => reader.shown.length > 0);
+    const next = startWorker(jobs, () => assert.unreachable());
+    assert.is(await reader.ended, "not_found");
+    await until(lab, () => hasState(jobs, "j", "failed"));
+    isDead = false;
+    await Promise.all([first.stop(), next.stop()]);
+    assert.equal(await stored(lab.kv.stream("whole")), [1]);
+  });
+}
+
+story(
+  "the option `output` creates a stream only with its job, and loses no append",
+  async (lab) => {
+    const [jobs, reply] = [lab.kv.jobs("q", json(), json()), lab.kv.stream("reply")];
+    const options = { id: "a job/ü".repeat(30), output: reply, keepResult: "1h" };
+    assert.match((await rejection(jobs.add("", { output: reply }))).message, "needs `id`");
+    assert.match(
+      (await rejection(jobs.add("", { id: 1, output: "r" as never }))).message,
+      "takes a stream",
+    );
+    await lab.kv.transact((tx) => tx.add(jobs, "", options));
+    const reader = follower(reply);
+    await reply.append("log");
+    const again = await jobs.add("", options);
+    assert.is(again.added, false);
+    const worker = startWorker(jobs, () => "done");
+    assert.equal([await reader.ended, reader.shown], ["closed", ["log"]]);
+    assert.is(await again.result(), "done");
+    await worker.stop();
+    assert.match(
+      (await rejection(jobs.add("", { id: 2, output: reply }))).message,
+      "another writer",
+    );
+    assert.is(await jobs.get(2), undefined);
+    await reply.delete();
+    await jobs.add("", options);
+    assert.is(await reply.info(), undefined);
+  },
+);
+
+story("a job lists only its open outputs, and ends no stream of another writer", async (lab) => {
+  const { jobs, reply } = await begin(lab);
+  const worker = startWorker(jobs, async (job) => {
+    for (const name of ["a", "b", "c"])
+      await job.step(name, async () => void (await job.output(lab.kv.stream(name))));
+    await job.sleep("long", "1d");
+  });
+  await lab.sleep("5m");
+  await worker.stop();
+  const [state] = await lab.kv.list({ prefix: "q/due/" }).toArray();
+  assert.ok(state);
+  const fields = state.json() as { outputs: string[] };
+  assert.equal(fields.outputs, ["c"]);
+  await lab.kv.jobs("other").add("", { id: "j", output: reply });
+  await lab.kv.put(state.key, { ...fields, outputs: ["reply"] });
+  assert.ok(await jobs.cancel("j"));
+  assert.is((await reply.info())?.isClosed, false);
+});
+
 story("an output needs a step, and leaves the messages of other writers alone", async (lab) => {
   const { jobs, reply } = await begin(lab, []);
   await reply.append("mine");

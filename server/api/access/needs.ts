@@ -4,11 +4,13 @@
  */
 
 import { duePrefix, jobValueKey, valueKeyOfJob } from "../../state/commands/job-rows.ts";
-import type {
-  TransactionCondition,
-  TransactionOperation,
-  TransactionCommand,
+import {
+  isRestart,
+  type TransactionCondition,
+  type TransactionOperation,
+  type TransactionCommand,
 } from "../../state/commands/transaction.ts";
+import { jobOfCondition } from "../../state/jobs/job-outputs.ts";
 import { streamOfKey, streamRowsPrefix } from "../../state/streams/stream-rows.ts";
 import { archiveElections } from "../../store/archive.ts";
 import type { ClusterPort } from "../../store/cluster.ts";
@@ -247,6 +249,10 @@ function needsOfTransaction({
 }: TransactionCommand): Need | readonly Need[] {
   const all = [
     ...conditions.map(needOfCondition),
+    // A restart lists its stream in the state of the job.
+    ...(then.some(isRestart) ? conditions : [])
+      .flatMap((condition) => jobOfCondition(condition) ?? [])
+      .flatMap(onJobs),
     ...[...then, ...otherwise].flatMap(needsOfOperation),
   ];
   // Also without keys, a transaction is an entry in the log.

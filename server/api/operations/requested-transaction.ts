@@ -9,6 +9,7 @@
 import * as v from "valibot";
 import { partsOfToken } from "../../state/commands/job-rows.ts";
 import {
+  isRestart,
   operationsMax,
   type FinishJobOperation,
   type TransactionCommand,
@@ -47,6 +48,8 @@ export const requestedTransactionOf = (
     checkLength(fields, "then", transaction.then);
     checkLength(fields, "else", transaction.otherwise);
     checkStep(fields, transaction);
+    checkRestarts(fields, "then", transaction.then);
+    checkRestarts(fields, "else", transaction.otherwise);
     return transaction;
   });
 
@@ -104,6 +107,17 @@ function checkStep(fields: Fields, { then, otherwise }: RequestedTransaction): v
     fields.fail("then", "has a child with `id` or `keysIfFailed`; leave them out");
   if (children.some(({ queue }) => queue !== children[0]?.queue))
     fields.fail("then", "adds children to several queues; use one transaction for each queue");
+}
+
+function checkRestarts(fields: Fields, name: string, side: readonly RequestedOperation[]): void {
+  const at = side.findIndex(
+    (each, at) => isRestart(each) && each.owner === null && side[at - 1]?.op !== "addJob",
+  );
+  if (at < 0) return;
+  fields.fail(
+    `${name}[${at}].owner`,
+    "is missing; give it, or put the operation after an `addJob`",
+  );
 }
 
 function readFinish(fields: Fields, queue: string): FinishJobOperation {

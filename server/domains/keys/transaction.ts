@@ -109,7 +109,10 @@ const stepsByOp = {
   },
   restartStream: {
     ...ofNewStream,
-    owner: documented(v.string(), "Empties the stream, unless another owner has its messages."),
+    owner: documented(
+      v.string(),
+      "Empties the stream, unless another owner has its messages. The stream ends with the job that a condition names. Without `owner`, it ends with the job of the `addJob` before it.",
+    ),
   },
   deleteStream: { stream: ofNewStream.stream },
   putStep: {

@@ -11,6 +11,7 @@ import type { Failure, Result } from "../../store/failure.ts";
 import { valueJson } from "../../store/format/json-row.ts";
 import { pathOfName } from "../../store/format/key-path.ts";
 import { jsonLine, renderText } from "../../store/format/terminal-text.ts";
+import type { ReadLevel } from "../../store/options.ts";
 import type { WatchOver } from "../../store/watching.ts";
 import { listStreams } from "./listing.ts";
 
@@ -33,6 +34,7 @@ export interface Reading {
   readonly name: string;
   /** Default: the oldest kept message. */
   readonly after: string | undefined;
+  readonly level?: ReadLevel | undefined;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -46,10 +48,11 @@ export interface Page {
 
 export async function readPage(
   store: CommandStore,
-  { name, after = oldest, signal }: Reading,
+  { name, after = oldest, level, signal }: Reading,
   waits = false,
 ): Promise<Result<Page>> {
-  const path = `${pathOfStream(name)}?offset=${after}${waits ? "&live=long-poll" : ""}`;
+  const more = (waits ? "&live=long-poll" : "") + (level === undefined ? "" : `&level=${level}`);
+  const path = `${pathOfStream(name)}?offset=${after}${more}`;
   const sent = await store.send(
     { method: "GET", path, ...(waits && { waitMs: defaultLimits.streamPollMs }) },
     { signal },

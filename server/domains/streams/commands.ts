@@ -11,11 +11,12 @@ import {
   valueField,
 } from "../../api/operations/common-fields.ts";
 import { lastOfCursor, limitField } from "../../api/operations/listing-fields.ts";
+import { recencyFields, recencyFlags } from "../../api/operations/read-fields.ts";
 import { foreignAnswer, jsonContent, sendOperation } from "../../api/operations/sending.ts";
 import { offsetText, streamOperation, type StreamOperation } from "../../state/commands/stream.ts";
 import type { CommandStore, SendOptions } from "../../store/command-store.ts";
 import { notApplied, type Result } from "../../store/failure.ts";
-import { needsWord, parsedBy, withTraits } from "../../store/field.ts";
+import { needsWord, parsedBy, withTraits, type ValuesOf } from "../../store/field.ts";
 import { contentTypeOf } from "../../store/format/content-type.ts";
 import { dateText, parseDate } from "../../store/format/deadline.ts";
 import { parseJson } from "../../store/format/json-fields.ts";
@@ -138,20 +139,23 @@ const appendCommand = ownCommand({
   },
 });
 
-const readFields = { name: nameWord, after: v.optional(offsetField) };
-const afterFlag = { after: "begin after this offset (default: with the oldest message)" };
+const readFields = { name: nameWord, after: v.optional(offsetField), level: recencyFields.level };
+const readFlags = {
+  after: "begin after this offset (default: with the oldest message)",
+  level: recencyFlags.level,
+};
 
 const readingOf = (
-  { name, after }: { name: string; after: v.InferOutput<typeof readFields.after> },
+  { name, after, level }: ValuesOf<typeof readFields>,
   signal: AbortSignal | undefined,
-) => ({ name, after: after && offsetText(after), signal });
+) => ({ name, after: after && offsetText(after), level, signal });
 
 const readCommand = ownCommand({
   name: "stream read",
   help: "Show the messages",
   fields: readFields,
   words: ["name"],
-  flags: afterFlag,
+  flags: readFlags,
   isWrite: false,
   async run(store, values, signal) {
     const page = await readPage(store, readingOf(values, signal));
@@ -171,7 +175,7 @@ const followCommand = ownCommand({
   help: "Show the messages, and new ones until the stream is closed",
   fields: readFields,
   words: ["name"],
-  flags: afterFlag,
+  flags: readFlags,
   isWrite: false,
   follow: async (store, values, signal) => ({
     ok: true,

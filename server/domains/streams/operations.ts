@@ -14,6 +14,7 @@
 import * as v from "valibot";
 import { anyBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation, type Declaration } from "../../api/operations/command.ts";
+import { recencyHeaders } from "../../api/operations/read-fields.ts";
 import { byName } from "../../api/operations/shard-concern.ts";
 import { valueBytesMax } from "../../state/commands/row.ts";
 import { streamNameBytesMax } from "../../state/commands/stream.ts";
@@ -62,6 +63,8 @@ const pageHeaders = {
   ...offsetHeaders,
   "Stream-Up-To-Date": text("`true` if the response ends at the last offset."),
   "Stream-Cursor": text("For `cursor` of the next long poll."),
+  "X-KV-Level": recencyHeaders["X-KV-Level"],
+  "X-KV-Age": recencyHeaders["X-KV-Age"],
 };
 
 const closeHeader = { "Stream-Closed": text("`true` closes the stream after this body.") };

@@ -3,12 +3,14 @@
 import { Buffer } from "node:buffer";
 import * as v from "valibot";
 import { unstreamed } from "../../api/event-stream.ts";
+import { readHeaders } from "../../api/headers.ts";
 import { unbuffered, type HttpAnswer, type RequestHead } from "../../api/http/answer.ts";
 import { parseEntityTags } from "../../api/http/entity-tags.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { isEffectiveName } from "../../api/operations/effective-names.ts";
 import { queryReader } from "../../api/operations/input.ts";
 import type { Admitted, OperationAnswer } from "../../api/operations/operation.ts";
+import { readOptionsIn, recencyFields } from "../../api/operations/read-fields.ts";
 import { defaultLimits } from "../../limits.ts";
 import { dateOf } from "../../state/commands/dates.ts";
 import { hexOf, offsetOfText, offsetText } from "../../state/commands/stream.ts";
@@ -17,6 +19,7 @@ import { badRequest, invalidValue, type Failure, type Result } from "../../store
 import { optionalField } from "../../store/field.ts";
 import { dateText } from "../../store/format/deadline.ts";
 import { pathOf, queryOf } from "../../store/format/key-path.ts";
+import type { ReadOptions } from "../../store/options.ts";
 import { bodyOfPage, eventsOfPage } from "./page-forms.ts";
 import { contentHeaders, nameOfPath, offsetHeaders } from "./stream-http.ts";
 import { findStream, StreamReader, type StartOffset, type StreamPage } from "./stream-reader.ts";
@@ -38,6 +41,8 @@ export const readQuery = {
     v.string(),
     "`Stream-Cursor` of the last response. It makes the URL differ for caches.",
   ),
+  level: recencyFields.level,
+  max_stale: recencyFields.max_stale,
 };
 
 const readValues = queryReader(readQuery);
@@ -50,6 +55,7 @@ interface StreamRead {
   readonly offset: StartOffset;
   readonly live: "long-poll" | "sse" | undefined;
   readonly cursor: string | undefined;
+  readonly recency: ReadOptions;
 }
 
 /** The protocol ignores unknown parameters. But without `offset`, one may be that name misspelled, and kv gives others a meaning. */
@@ -74,7 +80,8 @@ function readIn({ head, target }: Admitted): Result<StreamRead> {
     return badRequest("`live` needs `offset`; add an offset from a response, -1 or now", "offset");
   const text = given ?? "-1";
   const offset = text === "-1" || text === "now" ? text : offsetOfText(text);
-  if (offset !== null) return { ok: true, name: name.value, offset, live, cursor };
+  const recency = readOptionsIn(parsed.values);
+  if (offset !== null) return { ok: true, name: name.value, offset, live, cursor, recency };
   const field = id === null ? "offset" : "last-event-id";
   return invalidValue(field, text, "an offset from a response, -1 or now");
 }
@@ -82,21 +89,27 @@ function readIn({ head, target }: Admitted): Result<StreamRead> {
 export async function answerRead(call: Admitted): Promise<OperationAnswer> {
   const read = readIn(call);
   if (!read.ok) return problemAnswer(read);
-  if (call.head.method === "HEAD") return describeStream(call, read.name);
-  const { name, offset, live } = read;
+  if (call.head.method === "HEAD") return describeStream(call, read);
+  const { name, offset, live, recency } = read;
   const pageBytesMax = live === "sse" ? eventPageBytesMax : streamPageBytesMax;
-  const reader = new StreamReader(call.port.store, { name, offset, pageBytesMax });
+  const reader = new StreamReader(call.port.store, { name, offset, pageBytesMax, recency });
   if (live === "sse") return answerWithEvents(call, reader, read);
   const page = live === undefined ? await reader.read() : await poll(call, reader);
-  return page.ok ? pageAnswer(call, page, read) : problemAnswer(page);
+  if (!page.ok) return problemAnswer(page);
+  const answer = pageAnswer(call, page, read);
+  return { ...answer, headers: { ...answer.headers, ...readHeaders(reader.lastRead, recency) } };
 }
 
 /** It does not renew a sliding time to live. */
-async function describeStream({ port }: Admitted, name: string): Promise<HttpAnswer> {
-  const found = await findStream(port.store, name);
+async function describeStream(
+  { port }: Admitted,
+  { name, recency }: StreamRead,
+): Promise<HttpAnswer> {
+  const found = await findStream(port.store, name, recency);
   if (!found.ok) return problemAnswer(found);
   const { type, tail, isClosed = false, idleMs, keepMs } = found.head;
   const headers = { ...contentHeaders(type), ...offsetHeaders(tail, isClosed) };
+  Object.assign(headers, readHeaders(found.read, recency));
   const dateMs = dateOf(found.row.expiresMs);
   if (idleMs !== undefined) headers["Stream-TTL"] = String(Math.ceil(idleMs / 1_000));
   if (dateMs !== undefined) headers["Stream-Expires-At"] = dateText(dateMs);

@@ -4,7 +4,7 @@
  * A reader has an offset, and moves it forward in pages. It needs only `get`, `list` and `watch`, so it works on every node, and
  * with the rights of its token.
  *
- *   1. `read` gets the head with a linearizable read, and renews a sliding time to live.
+ *   1. `read` gets the head with a read of the asked level, and renews a sliding time to live.
  *   2. It lists one page of the appends up to the last offset of that head, from the rows of this node.
  *   3. At the last offset, `listen` watches the rows of the stream from the revision of the head.
  *   4. `next` makes a page of each batch of changes, without a further read.
@@ -25,6 +25,7 @@ import {
   type StreamHead,
 } from "../../state/streams/stream-rows.ts";
 import type { Failure, Result } from "../../store/failure.ts";
+import type { ReadMeta, ReadOptions } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";
 import type { WatchEvent, WatchOver } from "../../store/watching.ts";
 
@@ -49,6 +50,7 @@ interface FoundStream {
   readonly head: StreamHead;
   readonly row: Row;
   readonly revision: number;
+  readonly read: ReadMeta;
 }
 
 export const noStream: Failure = {
@@ -69,13 +71,21 @@ const missingAppends = lostOffset(
   "the stream no longer has the messages after this offset, or a restore has undone the offset",
 );
 
-export async function findStream(store: ReadStore, name: string): Promise<Result<FoundStream>> {
-  const found = await store.get(headKey(name));
+export async function findStream(
+  store: ReadStore,
+  name: string,
+  recency: ReadOptions = {},
+): Promise<Result<FoundStream>> {
+  const found = await store.get(headKey(name), recency);
   if (!found.ok) return found;
   const { row, revision = 0 } = found;
   const head = headOf(row);
-  return row === null || head === null ? noStream : { ok: true, head, row, revision };
+  return row === null || head === null ? noStream : { ok: true, head, row, revision, read: found };
 }
+
+/** Whether a node that has this head may not have applied the offset yet. */
+const isAhead = ({ start, at }: Offset, { tail }: StreamHead): boolean =>
+  start > tail.start || (start === tail.start && at > tail.at);
 
 /** The renewals in flight, by name. The readers of a stream need one at the same moment. */
 const renewals = new WeakMap<ReadStore, Map<string, Promise<Failure | null>>>();
@@ -128,20 +138,25 @@ export interface ReaderOptions {
   readonly offset: StartOffset;
   /** Maximum bytes of a page from the rows. A page has at least one append. */
   readonly pageBytesMax: number;
+  readonly recency?: ReadOptions;
 }
 
 export class StreamReader {
+  /** The freshness of the last head that `read` has found. */
+  lastRead: ReadMeta = { level: "linearizable" };
   readonly #store: ReadStore;
   readonly #name: string;
   readonly #headKey: string;
   readonly #pageBytesMax: number;
+  readonly #recency: ReadOptions;
   #offset: StartOffset;
   /** The state of which `read` has returned the last append. Null after a watch has begun there. */
-  #found: Omit<FoundStream, "row"> | null = null;
+  #found: Pick<FoundStream, "head" | "revision"> | null = null;
   #listening: Listening | null = null;
   #isClosed = false;
 
-  constructor(store: ReadStore, { name, offset, pageBytesMax }: ReaderOptions) {
+  constructor(store: ReadStore, { name, offset, pageBytesMax, recency = {} }: ReaderOptions) {
+    this.#recency = recency;
     this.#store = store;
     this.#name = name;
     this.#headKey = headKey(name);
@@ -155,16 +170,31 @@ export class StreamReader {
 
   /** The next page from the rows. It is empty at the last offset. */
   async read(): Promise<StreamPage | Failure> {
-    const found = await findStream(this.#store, this.#name);
+    const found = await this.#find();
     if (!found.ok) return found;
-    const { head, row, revision } = found;
+    const { head, row, revision, read } = found;
+    this.lastRead = read;
     const isAging = head.idleMs !== undefined && (row.ttlMs ?? 0) < head.idleMs;
-    const failure = isAging ? await renew(this.#store, this.#name) : null;
+    const renewal = isAging ? renew(this.#store, this.#name) : null;
+    // A local read needs no leader, and a standby can renew nothing.
+    if (read.level === "local") renewal?.catch(() => {});
+    const failure = read.level === "local" ? null : await renewal;
     const page = failure ?? (await this.#pageOf(found));
     if (!page.ok) return page;
     this.#found = page.isUpToDate ? { head, revision } : null;
     this.#offset = page.next;
     return page;
+  }
+
+  /** Old data must not make a reader discard its messages, so only the newest data can reject an offset of the future. */
+  async #find(): Promise<Result<FoundStream>> {
+    const [found, offset] = [
+      await findStream(this.#store, this.#name, this.#recency),
+      this.#offset,
+    ];
+    if (this.#recency.level !== "local" || typeof offset === "string") return found;
+    const isInDoubt = found.ok ? isAhead(offset, found.head) : found === noStream;
+    return isInDoubt ? findStream(this.#store, this.#name) : found;
   }
 
   async #pageOf({ head, revision }: FoundStream): Promise<StreamPage | Failure> {
@@ -197,7 +227,7 @@ export class StreamReader {
   }
 
   async #unlessKept({ id }: StreamHead): Promise<Failure | null> {
-    const found = await findStream(this.#store, this.#name);
+    const found = await findStream(this.#store, this.#name, { level: "local" });
     if (!found.ok) return found;
     return found.head.id === id ? null : otherStream;
   }

@@ -84,6 +84,8 @@ export interface JobState {
   readonly suspension?: JobSuspension | undefined;
   /** Set while the job has to report its end to another job. */
   readonly parent?: JobParent | undefined;
+  /** The streams that end with the job (`../jobs/job-outputs.ts`). */
+  readonly outputs?: readonly string[] | undefined;
   /** Set if the job has failed for good. In the queue of failed jobs, `attempt` begins again, and `retryMs` is missing. */
   readonly failure?: JobFailure | undefined;
 }

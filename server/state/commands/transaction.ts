@@ -352,3 +352,9 @@ export interface FailedResult {
   /** Position of the failed operation in `then` or `otherwise`, from 0. */
   readonly position: number;
 }
+
+/** The operation may also change the state of a job (`../jobs/job-outputs.ts`). */
+export const isRestart = (operation: {
+  readonly op: string;
+}): operation is StreamOperation & { readonly action: "restart" } =>
+  operation.op === "stream" && (operation as StreamOperation).action === "restart";

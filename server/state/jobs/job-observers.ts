@@ -7,6 +7,7 @@ import { DeferredJobs } from "./debounced-jobs.ts";
 import { rejoin } from "./job-groups.ts";
 import type { Jobs } from "./job-table.ts";
 import { DormantSchedules } from "./dormant-schedules.ts";
+import { endOutputs } from "./job-outputs.ts";
 import type { Job } from "./job-record.ts";
 import { LateEnds } from "./late-ends.ts";
 import { StepUpkeep } from "./step-upkeep.ts";
@@ -22,6 +23,7 @@ export class JobObservers {
   readonly #lateEnds: LateEnds;
   readonly #deferred = new DeferredJobs();
   readonly #rows: JobRows;
+  readonly #removedWithOutputs: Job[] = [];
 
   constructor(rows: JobRows, revision: Index) {
     this.#rows = rows;
@@ -44,6 +46,7 @@ export class JobObservers {
     } else if (before !== null) {
       this.#dormant.afterRemoval(before, before.stateBytes);
       this.#steps.afterRemoval(before, before.stateBytes);
+      if (before.state.outputs !== undefined) this.#removedWithOutputs.push(before);
     }
   }
 
@@ -62,6 +65,7 @@ export class JobObservers {
   finish(): void {
     this.#lateEnds.finish(this.#revision);
     this.#steps.finish(this.#revision);
+    for (const job of this.#removedWithOutputs) endOutputs(this.#rows, job, this.#revision);
     this.#dormant.release(this.#revision);
     this.#deferred.release(this.#rows.jobs, { nowMs: this.#rows.timeMs, revision: this.#revision });
   }

@@ -65,10 +65,11 @@ export function jobStateIn(bytes: Uint8Array): JobState {
   return state;
 }
 
-/** Reads a state for the rules without `job-records`. They drop a trace that an import has brought, as 1.4.0 does. */
+/** Reads a state for the rules without `job-records`. They drop a trace and outputs that an import has brought, as 1.4.0 does. */
 export function untracedStateIn(bytes: Uint8Array): JobState {
   const state = jobStateIn(bytes);
-  return state.traceparent === undefined ? state : { ...state, traceparent: undefined };
+  if ((state.traceparent ?? state.outputs) === undefined) return state;
+  return { ...state, traceparent: undefined, outputs: undefined };
 }
 
 /** The fields of groups and steps must not change how the other fields are read, because replay without them must read the same (`earlier/earlier-jobs.ts`). */
@@ -79,6 +80,8 @@ function parsedState(bytes: Uint8Array): JobState {
   if (group) state = { ...state, group, groupMax: countOf(fields["groupMax"]) || undefined };
   const traceparent = textOf(fields["traceparent"]);
   if (traceparent) state = { ...state, traceparent };
+  const outputs = listOf(fields["outputs"], isKey);
+  if (outputs) state = { ...state, outputs };
   if (!stepFields.some((name) => name in fields)) return state;
   return {
     ...state,

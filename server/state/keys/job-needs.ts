@@ -81,6 +81,7 @@ import { leasesPrefix } from "../jobs/taken-jobs.ts";
 import type { KeyNeed, PlainNeed, RangeNeed, Stages, StagesNeed } from "../port/prefetch.ts";
 import { firstKeysIn, type RowReader } from "../rows/rows.ts";
 import { together } from "./fetch-stages.ts";
+import { needsOfEnd } from "./stream-needs.ts";
 
 /** An operation on jobs, or the need of a key or a range that may be the key form of jobs. */
 export type JobWork = JobOperation | AppendStepOperation | KeyNeed | RangeNeed;
@@ -282,7 +283,7 @@ class JobStages {
       const kept = { ...smallRow, expiresMs: this.#timeMs + keptMs };
       needs.push(keyNeed(jobDoneKey(queue, id), kept), keyNeed(jobResultKey(queue, id), kept));
     }
-    yield needs;
+    yield [...needs, ...(state.outputs ?? []).flatMap(needsOfEnd)];
     if (state.parent === undefined) return;
     yield needsOfId(queue, id);
     yield* this.#step(state.parent);

@@ -13,7 +13,6 @@ import {
   type StreamOperation,
   type StreamResult,
 } from "../commands/stream.ts";
-import type { PlainNeed, StagesNeed } from "../port/prefetch.ts";
 import type { Rows } from "../rows/rows.ts";
 import {
   defaultStreamType,
@@ -26,7 +25,7 @@ import {
   rowsBefore,
   type StreamHead,
 } from "./stream-rows.ts";
-import { sweepKey, sweepLater, sweptKey } from "./stream-sweep.ts";
+import { sweepLater } from "./stream-sweep.ts";
 
 /** A stream that trims its messages remembers an idle producer for at least this time. */
 const producerKeptMs = 7 * 86_400_000;
@@ -34,7 +33,7 @@ const producerKeptMs = 7 * 86_400_000;
 const encoder = new TextEncoder();
 const jsonBytes = (json: unknown): Uint8Array => encoder.encode(JSON.stringify(json));
 
-const resultOf = (head: StreamHead | null, more?: Partial<StreamResult>): StreamResult => ({
+export const resultOf = (head: StreamHead | null, more?: Partial<StreamResult>): StreamResult => ({
   op: "stream",
   tail: head?.tail ?? null,
   isCreated: false,
@@ -118,7 +117,10 @@ function restart(rows: Rows, operation: StreamOperation, target: Target): Stream
   if (!hasType(head, operation)) return rejected("streamType", name);
   if (head.tail.at === 0 && head.isClosed !== true)
     return append(rows, operation, { ...target, head: { ...head, owner } });
-  if (owner === undefined || head.owner !== owner) return rejected("streamOwned", name);
+  // The label of a job ends with a slash, and stands for all its steps (`../jobs/job-outputs.ts`).
+  const isOwn =
+    owner?.endsWith("/") === true ? head.owner?.startsWith(owner) : head.owner === owner;
+  if (owner === undefined || isOwn !== true) return rejected("streamOwned", name);
   const { type, idleMs, keepMs } = head;
   const tail = { start: Math.max(head.tail.start + 1, revision), at: 0 };
   const again = { id: Math.max(head.id + 1, revision), type, tail, owner, idleMs, keepMs };
@@ -208,31 +210,3 @@ function obstacleOf(
     (value.length > 0 ? offset.start === tail.start && offset.at > tail.at : isAt(offset, tail));
   return fits ? null : rejected("streamMoved", name, tail.start, tail.at);
 }
-
-/** The rows of an operation besides its head, which is the first stage. */
-export const needOfStream = ({ key: name, value, producer }: StreamOperation): StagesNeed => ({
-  kind: "stages",
-  rowCount: 3,
-  isEarly: true,
-  *stages(rows) {
-    const small = { valueBytes: 20 };
-    const last: PlainNeed = {
-      kind: "range",
-      range: rowsBefore(name),
-      limit: 1,
-      reverse: true,
-      use: "keys",
-    };
-    yield [{ kind: "key", key: headKey(name), use: "read" }];
-    const head = headOf(rows.get(headKey(name)));
-    if (head === null) return yield [last];
-    const key = messageBound(name, head.id, head.tail.at);
-    const needs: PlainNeed[] =
-      value.length > 0
-        ? [{ kind: "key", key, use: { valueBytes: value.length } }]
-        : [sweptKey(name), sweepKey].map((each) => ({ kind: "key", key: each, use: small }));
-    if (producer !== null)
-      needs.push({ kind: "key", key: producerKey(name, head.id, producer.id), use: small });
-    yield needs;
-  },
-});

@@ -5,17 +5,16 @@
  */
 
 import type { Index } from "../../raft/entry.ts";
-import { prefixRange } from "../commands/key-range.ts";
+import { prefixRange, type KeyRange } from "../commands/key-range.ts";
 import { noBytes } from "../commands/row.ts";
-import type { StagesNeed } from "../port/prefetch.ts";
 import { expiredPerEntry } from "../rows/deadlines.ts";
 import { firstKeysIn, type RowReader, type Rows } from "../rows/rows.ts";
 import { headKey, headOf, rowsBefore } from "./stream-rows.ts";
 
 export const sweepKey = "\0stream-sweep";
-const sweptPrefix = `${sweepKey}/`;
+export const sweptPrefix: string = `${sweepKey}/`;
 /** Maximum number of streams in one slice. */
-const sliceStreams = 64;
+export const sliceStreams = 64;
 
 export const sweptKey = (name: string): string => sweptPrefix + name;
 
@@ -34,10 +33,10 @@ export function sweepLater(rows: Rows, name: string, revision: Index): void {
   arm(rows, revision);
 }
 
-const nextNames = (rows: RowReader, max: number): string[] =>
+export const nextNames = (rows: RowReader, max: number): string[] =>
   firstKeysIn(rows, prefixRange(sweptPrefix), max).map((key) => key.slice(sweptPrefix.length));
 
-const leftOf = (rows: RowReader, name: string) =>
+export const leftOf = (rows: RowReader, name: string): KeyRange =>
   rowsBefore(name, headOf(rows.get(headKey(name)))?.id);
 
 /** Call it when `sweepKey` has expired. Returns the number of removed rows. */
@@ -53,24 +52,3 @@ export function sweepStreams(rows: Rows, revision: Index): number {
   if (nextNames(rows, 1).length > 0) arm(rows, revision);
   return removed;
 }
-
-/** The rows of the next slice. Most `expire` commands have none, so they must not lose their sampling. */
-export const needOfSweep: StagesNeed = {
-  kind: "stages",
-  rowCount: 1,
-  isEarly: false,
-  *stages(rows) {
-    yield [{ kind: "key", key: sweepKey, use: "read" }];
-    if (rows.revisions(sweepKey) === null) return;
-    yield [{ kind: "range", range: prefixRange(sweptPrefix), limit: sliceStreams, use: "delete" }];
-    const names = nextNames(rows, sliceStreams);
-    yield names.map((name) => ({ kind: "key", key: headKey(name), use: "read" }));
-    let limit = expiredPerEntry;
-    for (const name of names) {
-      const range = leftOf(rows, name);
-      yield [{ kind: "range", range, limit, use: "delete" }];
-      limit -= firstKeysIn(rows, range, limit).length;
-      if (limit === 0) return;
-    }
-  },
-};

@@ -76,13 +76,13 @@ export function readStreamJson(fields: Fields, op: StreamOp): StreamOperation {
   if (op === "deleteStream") return bare;
   const contentType = fields.contentType();
   const settings = { ...bare, contentType, ...readSettings(fields) };
-  if (op === "restartStream") return { ...settings, owner: readOwner(fields) };
+  const owner = op !== "appendStream" && fields.has("owner") ? readOwner(fields) : null;
+  if (op === "restartStream") return { ...settings, owner };
   const closes = fields.boolean("close", false);
   const offset = readOffset(fields, "offset");
   if (offset !== null && Math.max(offset.start, offset.at) > chosenOffsetMax)
     fields.wrong("offset", "an offset of an export");
-  if (op === "createStream")
-    return { ...settings, closes, offset, owner: fields.has("owner") ? readOwner(fields) : null };
+  if (op === "createStream") return { ...settings, closes, offset, owner };
   const given = fields.hasInAnyForm("value") ? fields.value() : bare.value;
   const value = storedMessages(contentType, given);
   if (typeof value === "string") return fields.fail("value", value);

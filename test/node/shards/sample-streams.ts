@@ -1,4 +1,4 @@
-/** Streams for the tests of copies: one to continue, a closed one, and a deleted one whose sweep takes many entries. */
+/** Streams for the tests of copies: one to continue, a closed one, the output of a job, and a deleted one whose sweep takes many entries. */
 
 import * as assert from "uvu/assert";
 import type { Client } from "../../../client/client.ts";
@@ -48,6 +48,7 @@ export async function fillSampleStreams(source: Client) {
   for (let nth = 0; nth < 30; nth++) await onStream(source, "again/1", ...many);
   const old = await onStream(source, "again/1", { value: "old" });
   await onStream(source, "again/1", { op: "deleteStream" }, { value: "new" });
+  await source.jobs("{ai}/asks").add("", { id: "j", output: source.stream("{ai}/reply") });
   const settingsIn = async (kv: Client) =>
     (await streamsIn(kv)).map((each) => ({ ...each, expiresInMs: 0 }));
   const expected = await settingsIn(source);
@@ -57,6 +58,8 @@ export async function fillSampleStreams(source: Client) {
     assert.is(await textAfter(copy, "chats/1", saved), "bc");
     for (const offset of undone) assert.is(await textAfter(copy, "chats/1", offset), 410);
     assert.is(await textAfter(copy, "replies/1"), "done");
+    assert.ok(await copy.jobs("{ai}/asks").cancel("j"));
+    assert.is(await textAfter(copy, "{ai}/reply"), 404);
     assert.equal(
       [await textAfter(copy, "again/1"), await textAfter(copy, "again/1", old)],
       ["new", 410],

@@ -53,6 +53,22 @@ scenario("a standby follows each shard, and serves them after its promotion", as
     assert.is(change.revision, second.revision);
     break;
   }
+  const chatOf = (client: typeof kv) => client.keyspace("far").stream("chat");
+  const { offset } = await chatOf(kv).append(1);
+  await until("the standby has the stream", settleMs, async () => {
+    const { text, headers } = await ask("GET /keyspaces/far/v1/stream/chat?level=local");
+    return text === "[1]" && headers["x-kv-level"] === "local" && "x-kv-age" in headers;
+  });
+  // An offset that the standby may still get must not make a reader discard its messages.
+  const later = `${offset.slice(0, -4)}ffff`;
+  for (const query of ["", `?level=local&offset=${later}`])
+    assert.is((await ask(`GET /keyspaces/far/v1/stream/chat${query}`)).status, 421);
+  const followed: unknown[] = [];
+  for await (const { messages } of chatOf(standby.node().kv).read({ level: "local" })) {
+    if (followed.push(...messages) === 1)
+      await chatOf(kv).appending(2).and(chatOf(kv).closing()).commit();
+  }
+  assert.equal(followed, [1, 2]);
   const metrics = (await ask("GET /metrics")).text;
   assert.match(metrics, 'kv_standby_shard_lag_entries{keyspace="shop",shard="2"} 0');
   const atSource = (await source.ask(2, "GET /metrics")).text;

@@ -1,11 +1,11 @@
-/** The cancellation of a parent needs the right on the queue of its children. */
+/** A request that changes a job of another queue needs the right on that queue: the cancellation of a parent, and the start of an output. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { asJson } from "../../asker.ts";
 import { fastClient } from "./fast-clock.ts";
 
-test("without the right on the children, a cancellation changes nothing", async () => {
+async function wideAndNarrow() {
   const { ask, store } = fastClient();
   const askerWith = async (name: string, write: string[]) => {
     const made = await store.tokens.create({ name, rights: { read: ["q/", "kids/"], write } });
@@ -17,10 +17,23 @@ test("without the right on the children, a cancellation changes nothing", async 
       return ask(method, path, { ...init, headers });
     };
   };
-  const [wide, narrow] = [
-    await askerWith("wide", ["q/", "kids/"]),
-    await askerWith("narrow", ["q/"]),
-  ];
+  return [await askerWith("wide", ["q/", "kids/"]), await askerWith("narrow", ["q/"])] as const;
+}
+
+test("without the right on a queue, no stream becomes the output of its job", async () => {
+  const [wide, narrow] = await wideAndNarrow();
+  await wide("POST", "/v1/jobs/kids", { value: "v" });
+  const { token } = (await wide("POST", "/v1/jobs/kids/take", {})).json["job"] as { token: string };
+  const restart = { op: "restartStream", stream: "q/reply" };
+  const txn = { if: [{ queue: "kids", token }], then: [{ ...restart, owner: "step" }] };
+  assert.is((await narrow("POST", "/v1/txn", txn)).status, 403);
+  assert.is((await wide("POST", "/v1/txn", txn)).status, 200);
+  const { status, json } = await wide("POST", "/v1/txn", { ...txn, then: [restart] });
+  assert.equal([status, json["field"]], [400, "then[0].owner"]);
+});
+
+test("without the right on the children, a cancellation changes nothing", async () => {
+  const [wide, narrow] = await wideAndNarrow();
   await wide("POST", "/v1/jobs/q", { value: "v", id: "j" });
   const { token } = (await wide("POST", "/v1/jobs/q/take", {})).json["job"] as { token: string };
   const step = { op: "putStep", queue: "q", token, kind: "children", name: "a", at: 0, total: 1 };

@@ -1,0 +1,87 @@
+/**
+ * An *output* is a stream that ends with its job, so that no reader waits for a job that is gone. No worker sees a cancellation or
+ * a lost last lease, so the state machine ends the outputs. It needs the feature `streams`.
+ *
+ *   1. A `restart` makes a stream an output. Its job is the one that the operation before it adds, or that a condition names.
+ *   2. The state of the job lists the stream, and the owner of the stream begins with the label of the job. An import can write
+ *      any state, so only both together count.
+ *   3. When the job leaves its queue, each open output is deleted, because it is empty or has half of the output of a step.
+ *      If the program has appended to it outside a step, it is closed instead.
+ */
+
+import { createHash } from "node:crypto";
+import type { Index } from "../../raft/entry.ts";
+import type { Failed } from "../commands/failed.ts";
+import { jobOfKey, tokenOf } from "../commands/job-rows.ts";
+import {
+  streamLabelBytesMax,
+  streamOperation,
+  type StreamOperation,
+  type StreamResult,
+} from "../commands/stream.ts";
+import type { TransactionCondition } from "../commands/transaction.ts";
+import type { RowReader, Rows } from "../rows/rows.ts";
+import { resultOf, runOnStream } from "../streams/stream-operation.ts";
+import { headKey, headOf, type StreamHead } from "../streams/stream-rows.ts";
+import { jobAt, type Job } from "./job-record.ts";
+import type { Jobs } from "./job-table.ts";
+
+export interface TokenOfQueue {
+  readonly queue: string;
+  readonly token: string;
+}
+
+/** The job that a condition requires to have a token. Null for other conditions. */
+export function jobOfCondition({ kind, key, not }: TransactionCondition): TokenOfQueue | null {
+  const place = kind === "exists" && !not ? jobOfKey(key) : null;
+  return place && { queue: place.queue, token: tokenOf(place) };
+}
+
+/** One half of an owner. */
+const bounded = (text: string): string =>
+  2 * text.length < streamLabelBytesMax
+    ? text
+    : createHash("sha256").update(text).digest("base64url");
+
+/** A later job with the same id has the same label. */
+const labelOf = ({ queue, id, state }: Job): string =>
+  `${bounded([queue, state.id ?? id].map((part) => encodeURIComponent(part.toWellFormed())).join("/"))}/`;
+
+/** Null unless the stream is an open output of the job. */
+function openOutput(rows: RowReader, job: Job, name: string): StreamHead | null {
+  const head = headOf(rows.get(headKey(name)));
+  return head?.isClosed !== true && head?.owner?.startsWith(labelOf(job)) === true ? head : null;
+}
+
+/** Step 1. Without an owner, the stream waits for a step of the job, and nothing happens if no job was added. */
+export function restartOutput(
+  rows: Rows,
+  operation: StreamOperation,
+  { named, revision }: { readonly named: TokenOfQueue | null; readonly revision: Index },
+): StreamResult | Failed {
+  const [{ key: name, owner: step }, jobs] = [operation, rows.jobs as Jobs | undefined];
+  const job = named && jobs?.withToken(named.queue, named.token);
+  if (!job) return step === null ? resultOf(null) : runOnStream(rows, operation, revision);
+  // With `idUntil`, an earlier job with this id may still write.
+  const inUse = step === null ? openOutput(rows, job, name) : null;
+  const owned = { ...operation, owner: labelOf(job) + bounded(step ?? "") };
+  const result = inUse === null ? runOnStream(rows, owned, revision) : resultOf(inUse);
+  const { outputs: listed = [] } = job.state;
+  if (result.op === "failed" || listed.includes(name)) return result;
+  const outputs = [...listed.filter((each) => openOutput(rows, job, each) !== null), name];
+  jobs?.change(job, jobAt(job, { ...job, state: { ...job.state, outputs } }, revision));
+  return result;
+}
+
+/** Step 3. Call it after the last change of the command, for a job that it has removed. */
+export function endOutputs(rows: Rows & { readonly jobs: Jobs }, job: Job, revision: Index): void {
+  // A command may remove a job and write it again.
+  const kept = rows.jobs.find(job.queue, job.id)?.state.outputs ?? [];
+  for (const name of job.state.outputs ?? []) {
+    const head = kept.includes(name) ? null : openOutput(rows, job, name);
+    if (head === null) continue;
+    const closes = head.owner === labelOf(job) && head.tail.at > 0;
+    const ending = { ...streamOperation(name, closes ? "append" : "delete"), closes };
+    runOnStream(rows, ending, revision);
+  }
+}
