@@ -3,6 +3,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
+import { must } from "../../server/base/assert.ts";
 import { pageAt } from "../style/manual.ts";
 import { type Cluster, formationMs } from "./cluster.ts";
 import { stepsIn } from "./console.ts";
@@ -30,7 +31,7 @@ const withoutTimes = (text: string): string =>
   text.replaceAll(/[\d.]+(?=ms\))|(?<=duration_ms )[\d.]+/g, "N");
 
 /** The terminals of a reader: one for each node, and one for commands. */
-class Terminals {
+export class Terminals {
   readonly #scope: Scope;
   readonly #project: string;
   readonly #cluster: Cluster;
@@ -67,6 +68,11 @@ class Terminals {
       return node;
     });
     for (const node of started) await node.says(/ serves /, { within: 2 * formationMs });
+  }
+
+  /** The newest process with this web port of the page. */
+  process(port: string): KvProcess {
+    return must(this.#nodes.get(port), `a node was started on port ${port}`);
   }
 
   async run(command: string, prints: string): Promise<void> {
