@@ -358,12 +358,12 @@ function idempotencyMetrics(replica: Pick<Replica, "machine" | "logTime">): Metr
     ),
     gauge(
       "kv_idempotency_oldest_key_seconds",
-      "Age of the oldest stored idempotency key; 0 if there is none.",
+      "Seconds since the oldest stored idempotency key was first used. 0 if no key is stored.",
       each(({ keys }) => ageSeconds(keys)),
     ),
     gauge(
       "kv_idempotency_oldest_result_seconds",
-      "Age of the oldest large result that a repeated request can get; 0 if there is none.",
+      "Age of the oldest result over 4 KiB that is stored for retries. 0 if no such result is stored.",
       each(({ results }) => ageSeconds(results)),
     ),
   ];

@@ -201,21 +201,24 @@ story("a queue below a unique index stores equal results, also after its commit"
   assert.equal(worker.errors, []);
 });
 
-story("a key that expires before the commit is a conflict, and a `touch` is none", async (lab) => {
-  const n = numbersOf(lab.kv);
-  for (const [meanwhile, runs] of [
-    [() => n.touch("a", "2h"), [1]],
-    [() => lab.sleep("2s"), [1, undefined]],
-  ] as const) {
-    await n.put("a", 1, { ttl: "1s" });
-    const seen: unknown[] = [];
-    await lab.kv.transact(async (tx) => {
-      if (seen.push(await tx.get(n, "a")) === 1) await meanwhile();
-      tx.put(n, "a", 2);
-    });
-    assert.equal(seen, runs);
-  }
-});
+story(
+  "a transaction runs again if a key that it has read expires, but not if `touch` renews the key",
+  async (lab) => {
+    const n = numbersOf(lab.kv);
+    for (const [meanwhile, runs] of [
+      [() => n.touch("a", "2h"), [1]],
+      [() => lab.sleep("2s"), [1, undefined]],
+    ] as const) {
+      await n.put("a", 1, { ttl: "1s" });
+      const seen: unknown[] = [];
+      await lab.kv.transact(async (tx) => {
+        if (seen.push(await tx.get(n, "a")) === 1) await meanwhile();
+        tx.put(n, "a", 2);
+      });
+      assert.equal(seen, runs);
+    }
+  },
+);
 
 story("exactly the changes within a list are conflicts", async ({ kv }) => {
   const items = kv.typed(json<{ rank: number; team: string }>(), "i/");

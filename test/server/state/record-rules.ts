@@ -69,7 +69,7 @@ export class RecordRules {
     }
     if (operation.op === "moveJob" && operation.move.kind === "suspend" && done?.op === "moveJob") {
       const job = jobWith(done.token);
-      // The same entry wakes the job if its steps have enough records.
+      // If the awaited signal or children are already there, this command also wakes the job, so it is no longer suspended.
       if (job?.state.group === undefined || !isWallLane(job.lane)) return;
       assert.equal(isApart(job), job.state.groupMax !== 1);
       this.unreached.delete(isApart(job) ? "apart" : "kept its place");
