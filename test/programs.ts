@@ -129,7 +129,7 @@ const bench: Record<string, Program> = {
     command: ["node", "test/bench/streams/compare.ts"],
   },
   interfaces: {
-    summary: "keys and jobs through the library, HTTP, the prompt and the commands, fresh and warm",
+    summary: "keys, jobs and streams through the library, HTTP, the prompt and the commands",
     command: ["node", "test/bench/interfaces.ts"],
   },
   "job-costs": {
