@@ -21,7 +21,7 @@ import { healthCommand } from "./requests/health.ts";
 import { shellCommand } from "./requests/shell.ts";
 import { standbyCommand } from "./requests/standby.ts";
 import { clusterCommand, nodeCommand } from "./serve/serve-commands.ts";
-import { exportCommand } from "./transfer/export.ts";
+import { exportCommand } from "./transfer/export-command.ts";
 import { importCommand } from "./transfer/import-command.ts";
 
 const declared: readonly Subcommand[] = [

@@ -3,7 +3,7 @@
  * `program.ts` does the rest.
  */
 
-import { useSmallHeap } from "./serve/heap.ts";
+import { mayStartNode, useSmallHeap } from "./serve/heap.ts";
 import { ignoreEnvFiles } from "../node/process/env-files.ts";
 
 /** Bun compiles a function after this multiple of the usual use. Old versions of Bun lack the setting. */
@@ -12,9 +12,7 @@ function scaleCompilerThresholds(factor: number): void {
 }
 
 ignoreEnvFiles();
-// A node is started without a command: `kv --nodeid 1`.
-const [command = "-"] = process.argv.slice(2);
-if (command.startsWith("-")) useSmallHeap();
+if (mayStartNode(process.argv.slice(2))) useSmallHeap();
 // The declarations of the commands run once, so compiling them only costs time.
 else scaleCompilerThresholds(100);
 await import("./program.ts");

@@ -94,9 +94,11 @@ function run(command: Subcommand, given: Invocation): Promise<unknown> {
 
 function build(literal: LiteralArguments): ReturnType<typeof cac> {
   const cli = cac("kv");
+  // `cac` parses the arguments once for each command that it knows. The start of a node has the empty name.
+  const [first = ""] = literal.argv;
+  const names = commands.has(first) && first !== "" ? [first] : ["", ...literal.argv];
   for (const [commandName, command] of commands) {
-    // `cac` parses the arguments once for each command that it knows.
-    if (commandName !== "" && !literal.argv.includes(commandName)) continue;
+    if (!names.includes(commandName)) continue;
     const parser = cli.command(command.usage, command.help);
     for (const [name, flag] of Object.entries(command.flags))
       parser.option(flagUsage(name, flag), flag.help);
@@ -170,10 +172,9 @@ async function main(words: readonly string[]): Promise<void> {
   // Another flag may be wrong, and the error must already have this format.
   if (/ --?log-format[= ]json(?: |$)/.test(` ${words.join(" ")}`)) endFormat = "json";
   requireUtf8(words, commandLine());
-  const literal = new LiteralArguments(
-    words,
-    knownFlagsOf([...commands.values()].map(offeredFlags)),
-  );
+  // The flags of all commands are slow to collect, and only a word with a dash can be one.
+  const asked = words.some((word) => word.startsWith("-")) ? [...commands.values()] : [];
+  const literal = new LiteralArguments(words, knownFlagsOf(asked.map(offeredFlags)));
   const cli = build(literal);
   try {
     const { options } = cli.parse(["", "kv", ...literal.argv], { run: false });

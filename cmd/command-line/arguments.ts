@@ -23,13 +23,17 @@ export interface KnownFlags {
 
 /** The parser reads flags before it knows the command, so it gets the flags of all commands. */
 export function knownFlagsOf(tables: readonly FlagTable[]): KnownFlags {
-  const flags = tables.flatMap((table) => Object.entries(table));
-  return {
-    values: new Set(flags.flatMap(([name, { value }]) => (value === undefined ? [] : [name]))),
-    bare: new Set(flags.flatMap(([name, { value }]) => (value === undefined ? [name] : []))),
-    lists: new Set(flags.flatMap(([name, { isList }]) => (isList ? [name] : []))),
-    short: new Map(flags.flatMap(([name, { short }]) => (short ? [[short, name]] : []))),
-  };
+  const [values, bare, lists] = [new Set<string>(), new Set<string>(), new Set<string>()];
+  const short = new Map<string, string>();
+  for (const table of tables) {
+    for (const name in table) {
+      const flag = table[name] as FlagTable[string];
+      (flag.value === undefined ? bare : values).add(name);
+      if (flag.isList) lists.add(name);
+      if (flag.short) short.set(flag.short, name);
+    }
+  }
+  return { values, bare, lists, short };
 }
 
 const longFlag = /^(--?)([^=]+)(?:=([\s\S]*))?$/;

@@ -5,7 +5,8 @@
  *   prompt, command ──► `RemoteStore` ──► `Client` ──► a node that answers
  *
  * 1. `direct-client.ts` creates the client. It asks only the given endpoints, by default each of them once.
- * 2. `node/outbound/http-transport.ts` sends its requests over `node:http`. The prompt of a node skips steps 1 and 2.
+ * 2. `node/outbound/http-transport.ts` sends the requests over `node:http` that the sockets of the library do not take.
+ *    The prompt of a node skips steps 1 and 2.
  * 3. `node/outbound/answers.ts` translates its results and errors. A `KvError` becomes a `Failure`.
  *
  * `remote-watch.ts` has the watches.
@@ -63,7 +64,7 @@ export interface RemoteOptions {
   readonly keyspace?: string;
   /** The way to a node in this process. Default: HTTP. */
   readonly ownNode?: { readonly fetch: Fetch; readonly port: LocalPort };
-  /** For a command that sends many small requests: `librarySockets()`. */
+  /** `librarySockets()`, which are faster and load faster than `node:http`. */
   readonly sockets?: LocalPort;
   /** Sends the requests, in place of a new client. */
   readonly client?: Client;

@@ -43,6 +43,7 @@ import type { TakeValues } from "./hold.ts";
 import { printLines } from "./line-output.ts";
 import { runList } from "./listing.ts";
 import { askWithRetryKey } from "./retry-key.ts";
+import { librarySockets } from "../remote/direct-client.ts";
 import { ReadProgress } from "../remote/read-progress.ts";
 import { withHistoryCost } from "../remote/node-disks.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
@@ -117,7 +118,8 @@ const actionsText = (names: readonly string[]): string =>
 
 function requestCommand(family: Family): Subcommand {
   const { family: name, subject, inShell } = family;
-  const { actions, flags, commands, ...atPrompt } = usageOf(name);
+  const atPrompt = usageOf(name);
+  const { actions, commands } = atPrompt;
   const help = inShell?.help ?? atPrompt.help;
   const isData = runsInKeyspace(family);
   const needsAction = commands.every((command) => command.name !== name);
@@ -127,7 +129,10 @@ function requestCommand(family: Family): Subcommand {
     example: `kv ${atPrompt.example}`,
     ...inShell,
     help: needsAction ? `${help}: ${actionsText(Object.keys(actions))}` : help,
-    flags: { ...shellFlags[name], ...flags, ...(isData ? keyspaceFlags : {}), ...clientFlags },
+    get flags() {
+      const ofData = isData ? keyspaceFlags : {};
+      return { ...shellFlags[name], ...atPrompt.flags, ...ofData, ...clientFlags };
+    },
     actions,
     footer: aboutRequests,
     run: (given) => runClientCommand(name, given, isData),
@@ -174,6 +179,7 @@ async function runClientCommand(
   const progress = new ReadProgress(mode);
   const store = new RemoteStore(endpoints, {
     keyspace,
+    sockets: librarySockets(),
     showProgress: (said) => progress.show(said),
   });
   const tell = mode === "json" ? undefined : printStderr;

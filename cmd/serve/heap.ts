@@ -62,6 +62,11 @@ function leadsToDescriptor(path: string, links = 0): boolean {
   }
 }
 
+/** A node is started without a command: `kv --nodeid 1`. Its settings would more than double the time of `kv --help`. */
+export function mayStartNode([first = "-"]: readonly string[]): boolean {
+  return first.startsWith("-") && !["--help", "-h", "--version", "-v"].includes(first);
+}
+
 /** Returns if the setting is there already, or if it is not possible here. */
 export function useSmallHeap(): void {
   const { env, execPath, argv } = process;

@@ -22,18 +22,13 @@ import type { RemoteStore } from "../remote/remote-store.ts";
 import { patientStore } from "./patient-store.ts";
 import { StoreRefused } from "./batches.ts";
 import { entryOfRow, keysAndStreams } from "./entry.ts";
+import type { ExportFlags } from "./export-command.ts";
 import { cutOf } from "./export-cut.ts";
 import { ExportPages } from "./export-pages.ts";
 import { streamParts } from "./export-streams.ts";
 import { JobClock, SkippedJobs } from "./jobs.ts";
 import { TransferProgress } from "../remote/transfer-progress.ts";
-import {
-  connectionFlags,
-  dataTargetOf,
-  keyspaceFlags,
-  type DataTarget,
-} from "../../node/config/endpoints.ts";
-import { subcommand } from "../command-line/subcommand.ts";
+import { dataTargetOf, type DataTarget } from "../../node/config/endpoints.ts";
 import { failureReason } from "../../server/store/failure.ts";
 import { requireValues } from "./flag-values.ts";
 import { ExportLines } from "./export-lines.ts";
@@ -43,55 +38,39 @@ import { LeaseTimes } from "./lease-times.ts";
 import { leftOut, type Skipped } from "./left-out.ts";
 import { isReceipt } from "./receipts.ts";
 
-export const exportCommand = subcommand({
-  usage: "export [prefix]",
-  help: "Print all keys and streams with a prefix as lines of JSON, for kv import",
-  group: "data",
-  flags: {
-    after: { value: "KEY", help: "Continue an export after this key" },
-    revision: {
-      value: "REVISION",
-      help: "Export the keys as they were at this revision, or at one for each shard",
-    },
-    "skip-series": { help: "Export the keys although the prefix also has series" },
-    "skip-deno-kv": { help: "Export the keys although there is a database of Deno KV" },
-    "skip-jobs": { help: "Leave out the jobs and schedules of queues" },
-    "skip-streams": { help: "Leave out the streams" },
-    ...keyspaceFlags,
-    ...connectionFlags,
-  },
-  example: "kv export user/ > users.ndjson",
-  async run({ words: [prefix], flags: { after, revision: text, ...flags } }) {
-    if (prefix === "") throw new UsageError("the prefix is empty; omit it to export all keys");
-    requireValues({ after, revision: text });
-    const parse = (each: string): number => wholeNumber(0)({ text: each, from: "--revision" });
-    const revisions = text?.split(",").map(parse);
-    const skipped = {
-      series: flags["skip-series"] === true,
-      denoKv: flags["skip-deno-kv"] === true,
-      jobs: flags["skip-jobs"] === true,
-      streams: flags["skip-streams"] === true,
-    };
-    const target = dataTargetOf(flags);
-    let hasKeys = false;
-    try {
-      return await runExport(
-        prefix ?? "",
-        { after, revisions, skipped, onKeys: () => (hasKeys = true) },
-        target,
-      );
-    } catch (error) {
-      // In a file with several exports, no output would go unnoticed. The file of a continued export lacks its end, and may be continued again.
-      const isUsage =
-        error instanceof UsageError ||
-        (error instanceof StartError && error.exitCode === exitCodes.usage);
-      const isContinued = after !== undefined && fstatSync(1).isFile();
-      if (!hasKeys && !isUsage && !isContinued && !process.stdout.isTTY)
-        await write(process.stdout, incompleteLine);
-      throw ofStandby(error) ?? error;
-    }
-  },
-});
+export async function runExport(
+  prefix: string | undefined,
+  { after, revision: text, ...flags }: ExportFlags,
+): Promise<never> {
+  if (prefix === "") throw new UsageError("the prefix is empty; omit it to export all keys");
+  requireValues({ after, revision: text });
+  const parse = (each: string): number => wholeNumber(0)({ text: each, from: "--revision" });
+  const revisions = text?.split(",").map(parse);
+  const skipped = {
+    series: flags["skip-series"] === true,
+    denoKv: flags["skip-deno-kv"] === true,
+    jobs: flags["skip-jobs"] === true,
+    streams: flags["skip-streams"] === true,
+  };
+  const target = dataTargetOf(flags);
+  let hasKeys = false;
+  try {
+    return await printExport(
+      prefix ?? "",
+      { after, revisions, skipped, onKeys: () => (hasKeys = true) },
+      target,
+    );
+  } catch (error) {
+    // In a file with several exports, no output would go unnoticed. The file of a continued export lacks its end, and may be continued again.
+    const isUsage =
+      error instanceof UsageError ||
+      (error instanceof StartError && error.exitCode === exitCodes.usage);
+    const isContinued = after !== undefined && fstatSync(1).isFile();
+    if (!hasKeys && !isUsage && !isContinued && !process.stdout.isTTY)
+      await write(process.stdout, incompleteLine);
+    throw ofStandby(error) ?? error;
+  }
+}
 
 /** A standby advises a local read, which an export does not have. Null for all other errors. */
 function ofStandby(error: unknown): StartError | null {
@@ -110,7 +89,7 @@ interface Start {
   readonly revisions: readonly number[] | undefined;
 }
 
-async function runExport(
+async function printExport(
   prefix: string,
   {
     after,

@@ -94,13 +94,17 @@ function usageOfFamily(family: Family): PromptUsage {
     );
   const withFlags = commands.filter(({ flags }) => flags !== undefined);
   const [first] = commands.filter((command) => actionOf(command) === "").flatMap(wordFields);
+  // Every start of the program makes all usages, and most starts read the flags of one.
+  let flags: PromptUsage["flags"] | undefined;
   return {
     usage: familyUsage(family.family, commands),
     ...family,
     family,
     commands,
     actions: Object.fromEntries(actions),
-    flags: flagsOf(withFlags),
+    get flags() {
+      return (flags ??= flagsOf(withFlags));
+    },
     flagOwner: withFlags.length === 1 ? withFlags[0]?.name : undefined,
     firstWord: first && traitsOf(first).word,
   };

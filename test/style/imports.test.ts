@@ -502,6 +502,19 @@ test("the start of the program, and of a node, loads nothing slow that it may no
   assert.equal(among("cmd/archive/store/open-store.ts", /^@aws-sdk|^@smithy/), []);
 });
 
+test("the start of the program loads the declarations of exports and of Deno KV without their work", () => {
+  const work = ["cmd/transfer/export.ts", "server/domains/deno/databases.ts"];
+  const atStart = loadedBy("cmd/program.ts");
+  assert.equal(
+    work.filter((path) => atStart.includes(path)),
+    [],
+  );
+  assert.equal(
+    work.filter((path) => codeFiles().some((file) => file.path === path)),
+    work,
+  );
+});
+
 test("relative imports carry their extension", () => {
   const bare = codeFiles().flatMap(({ path, text }) =>
     importsOf(text)

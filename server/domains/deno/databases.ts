@@ -46,7 +46,7 @@ import type { WriteOptions } from "../../store/options.ts";
 import { lacksResponseRoom } from "../../budget/response-budget.ts";
 import type { WatchAnswer } from "../../store/watching.ts";
 
-import { readMessage } from "./messages.ts";
+import { encodings, readMessage } from "./messages.ts";
 import { delay } from "../../base/delay.ts";
 import type { AnswerOfQuery } from "../../replica/requests/metered-reads.ts";
 
@@ -314,11 +314,6 @@ function revisionOf(versionstamp: Uint8Array): number {
 
 /** The position is the number in the message. */
 const kinds = [null, "set", "delete", "sum", "max", "min", null, null, null, "setStamped"] as const;
-/** The position is the number in the message. */
-const encodings = [undefined, null, "u64", "bytes"] as const;
-
-export const encodingNumber = (row: Pick<Row, "contentType">): number =>
-  encodings.indexOf(row.contentType as (typeof encodings)[number]);
 
 function mutationOf(given: Mutation, timing: Timing): DenoMutation | Failure {
   const op = kinds[given.mutationType] ?? null;

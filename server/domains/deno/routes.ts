@@ -33,8 +33,13 @@ import { must, unreachable } from "../../base/assert.ts";
 import type { AtomicWrite, DenoPort, WatchedStates } from "../../store/deno.ts";
 import { badRequest, withoutTokens, httpStatusOf, type Failure } from "../../store/failure.ts";
 import { shortLifePrefix, type WriteOptions } from "../../store/options.ts";
-import { encodingNumber } from "./databases.ts";
-import { readMessage, readOutputPieces, writeMessage, type KvEntry } from "./messages.ts";
+import {
+  encodingNumber,
+  readMessage,
+  readOutputPieces,
+  writeMessage,
+  type KvEntry,
+} from "./messages.ts";
 
 export type DenoAction = "metadata" | "snapshot_read" | "atomic_write" | "atomic_writes" | "watch";
 
