@@ -65,11 +65,11 @@ async function atOnce({ count }: Task, call: (at: number) => unknown): Promise<v
 }
 
 async function ask(url: string, method = "GET", body?: string | object): Promise<string> {
-  const json = typeof body === "object" && {
+  const asJson = typeof body === "object" && {
     body: JSON.stringify(body),
     headers: { "Content-Type": "application/json" },
   };
-  const response = await fetch(url, { method, ...(typeof body === "string" ? { body } : json) });
+  const response = await fetch(url, { method, ...(typeof body === "string" ? { body } : asJson) });
   if (!response.ok) throw new Error(`${method} ${url} has failed: ${await response.text()}`);
   return response.text();
 }
