@@ -7,6 +7,7 @@
  * of its cases, with the default client; with `--series N`, it adds values to N
  * series, as in `npm run bench -- series`. With `--jobs N`, it adds and does jobs with N in flight, as in
  * `npm run bench -- jobs`, in `--groups N` if it is given, and `--shared-revisions` gives the client of either program that option.
+ * With `--steps N`, it runs N jobs of ten steps at a time, as in `npm run bench -- steps`.
  * `deployed/deployment.ts` describes `--deployed`, which does not go with `--series`.
  */
 
@@ -24,6 +25,7 @@ import { isInstalled } from "./peers.ts";
 import { HttpWords } from "./http-words.ts";
 import { JitDump } from "./jit-dump.ts";
 import type { JobFigures, JobLoad } from "./jobs/load.ts";
+import type { StepFigures, StepLoad } from "./jobs/step-load.ts";
 import type { CaseName } from "./program/cases.ts";
 import type { Figures, LoadArguments } from "./program/load.ts";
 import { outputOfLoad } from "./program/processes.ts";
@@ -40,6 +42,7 @@ const { values: flags } = parseArgs({
     case: { type: "string" },
     series: { type: "string" },
     jobs: { type: "string" },
+    steps: { type: "string" },
     groups: { type: "string", default: "0" },
     "shared-revisions": { type: "boolean", default: false },
     get: { type: "boolean", default: false },
@@ -55,7 +58,7 @@ if (flags.deployed && flags.series !== undefined)
 const valueBytes = Number(flags.size);
 const kind = flags.get ? "get" : "put";
 /** The unit of a load that needs no keys. */
-const ownUnit = (flags.series && "value") ?? (flags.jobs && "job");
+const ownUnit = (flags.series && "value") ?? (flags.jobs && "job") ?? (flags.steps && "step");
 const profiled: ProfiledLoad = {
   ...profiledLoad,
   clients: Number(flags.clients),
@@ -186,7 +189,7 @@ async function countCalls(processId: number): Promise<Map<string, number> | null
   return counts;
 }
 
-/** Sends requests, jobs or values of series for so long. Returns how many were done in a second. */
+/** Sends requests, jobs, steps or values of series for so long. Returns how many were done in a second. */
 async function loadFor(loadSeconds: number): Promise<number> {
   if (flags.series !== undefined) {
     const port = await cluster.port("leader");
@@ -201,6 +204,14 @@ async function loadFor(loadSeconds: number): Promise<number> {
     };
     const output = await outputOfLoad("node", new URL("jobs/load.ts", import.meta.url), words);
     return (JSON.parse(output) as JobFigures).perSecond;
+  }
+  if (flags.steps !== undefined) {
+    const words: StepLoad = {
+      ...{ store: "kv", ports: [await cluster.port("leader")], packages: "", access: nodes.access },
+      ...{ concurrency: Number(flags.steps), steps: 10, seconds: loadSeconds },
+    };
+    const output = await outputOfLoad("node", new URL("jobs/step-load.ts", import.meta.url), words);
+    return (JSON.parse(output) as StepFigures).perSecond;
   }
   if (flags.calls === undefined) {
     return (await measure(generators, { scratch, seconds: loadSeconds })).perSecond;

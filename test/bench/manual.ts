@@ -2,10 +2,11 @@
  * `npm run bench -- manual`: all measurements of `docs/reference/performance.md`, one after the other. It needs root, and an
  * otherwise idle machine.
  *
- *     mkdir /tmp/clients && npm install --prefix /tmp/clients ioredis etcd3 bullmq @dbos-inc/dbos-sdk
+ *     mkdir /tmp/clients && npm install --prefix /tmp/clients ioredis etcd3 bullmq @dbos-inc/dbos-sdk @durable-streams/server@0.3.7
  *     npm run bench -- manual --etcd /opt/etcd/etcd --packages /tmp/clients --postgres /usr/lib/postgresql/15/bin
  *
- * `--only http,jobs` selects sections. A benchmark that fails, or misses a goal of its own, does not end the run.
+ * `--only http,jobs` selects sections. `--other EXECUTABLE` adds another build of kv to the jobs and the steps.
+ * A benchmark that fails, or misses a goal of its own, does not end the run.
  */
 
 import { spawnSync } from "node:child_process";
@@ -17,12 +18,15 @@ const { values: flags } = parseArgs({
     etcd: { type: "string", default: "etcd" },
     packages: { type: "string", default: process.cwd() },
     postgres: { type: "string", default: "" },
+    other: { type: "string" },
     only: { type: "string" },
   },
 });
 
 const etcd = ["--etcd", flags.etcd];
 const packages = ["--packages", flags.packages];
+const postgres = ["--postgres", flags.postgres];
+const other = flags.other === undefined ? [] : ["--other", flags.other];
 const words = (text: string): string[] => text.split(" ");
 
 /** The arguments of `test/programs.ts` for each section of the page. */
@@ -38,12 +42,14 @@ const sections: Record<string, string[][]> = {
     [...words("bench program --runtimes node --cases put,get,incr,put-ttl"), ...etcd, ...packages],
   ],
   jobs: [
-    [...words("bench jobs --warm-up 30 --groups 200 --idle-seconds 3"), ...packages],
+    [...words("bench jobs --warm-up 30 --groups 200 --idle-seconds 3"), ...packages, ...other],
     [...words("bench jobs --warm-up 30 --concurrency 64 --sync-ms 2 --idle-rate 0"), ...packages],
   ],
   steps: [
-    [...words("bench steps --rounds 3 --warm-up 20 --postgres"), flags.postgres, ...packages],
+    [...words("bench steps --rounds 3 --warm-up 20"), ...postgres, ...packages, ...other],
   ],
+  transactions: [[...words("bench transactions"), ...postgres, ...packages]],
+  streams: [[...words("bench streams"), ...packages]],
   cold: [[...words("bench disks --rounds 3 --only cold-gets|cold-puts|warm-gets"), ...etcd]],
   life: [words("soak life")],
   shards: [words("bench shards --rounds 3")],
