@@ -1,7 +1,7 @@
 /** The messages of a stream as bytes. JSON messages travel as an array. Text and bytes have no borders between their appends. */
 
 import { joined, strictTextOf, textOf, bytesOf, type Value } from "../values/bytes.ts";
-import { bytes, text, type Codec } from "../values/codec.ts";
+import { readsJoined, type Codec } from "../values/codec.ts";
 import { badArgument, decoded } from "../values/error.ts";
 import { encoding, formOf, jsonType } from "../values/forms.ts";
 import { JsonForm, type Form } from "../values/json-form.ts";
@@ -16,7 +16,7 @@ export class MessageForm<T> {
     this.#form = formOf(codec);
     this.#isJson = this.#form instanceof JsonForm;
     this.contentType = this.#isJson ? jsonType : codec.contentType;
-    if (this.#isJson || codec.decode === text.decode || codec.decode === bytes.decode) return;
+    if (this.#isJson || readsJoined(codec)) return;
     const detail =
       "only JSON keeps the messages of a stream apart; use a schema, a codec of JSON, `text` or `bytes`";
     throw badArgument(detail, "codec");

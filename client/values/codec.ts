@@ -18,16 +18,26 @@ export interface Codec<T> extends JsonOptions {
   decode(bytes: Uint8Array): T;
 }
 
+/** The `decode` of `bytes` and `text` has this key, by which another copy of the library knows them too. */
+const joinsKey = Symbol.for("kv.readsJoinedValues");
+
+const joining = <T>(decode: (value: Uint8Array) => T): Codec<T>["decode"] =>
+  Object.assign((value: Uint8Array) => decode(value), { [joinsKey]: true });
+
+/** Whether the codec can read several values that are joined without a separator. */
+export const readsJoined = ({ decode }: Pick<Codec<unknown>, "decode">): boolean =>
+  joinsKey in decode;
+
 export const bytes: Codec<Uint8Array> = {
   contentType: "application/octet-stream",
   encode: (value) => value,
-  decode: (value) => value,
+  decode: joining((value) => value),
 };
 
 export const text: Codec<string> = {
   contentType: "text/plain; charset=utf-8",
   encode: valueBytesOf,
-  decode: strictTextOf,
+  decode: joining(strictTextOf),
 };
 
 /** The arguments of the call of `json` that has made a codec. */

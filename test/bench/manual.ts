@@ -45,9 +45,7 @@ const sections: Record<string, string[][]> = {
     [...words("bench jobs --warm-up 30 --groups 200 --idle-seconds 3"), ...packages, ...other],
     [...words("bench jobs --warm-up 30 --concurrency 64 --sync-ms 2 --idle-rate 0"), ...packages],
   ],
-  steps: [
-    [...words("bench steps --rounds 3 --warm-up 20"), ...postgres, ...packages, ...other],
-  ],
+  steps: [[...words("bench steps --rounds 3 --warm-up 20"), ...postgres, ...packages, ...other]],
   transactions: [[...words("bench transactions"), ...postgres, ...packages]],
   streams: [[...words("bench streams"), ...packages]],
   cold: [[...words("bench disks --rounds 3 --only cold-gets|cold-puts|warm-gets"), ...etcd]],

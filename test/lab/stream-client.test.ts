@@ -37,6 +37,13 @@ story("text and bytes keep every byte, and other codecs are rejected", async ({ 
   assert.throws(() => kv.stream("own", json(), { kep: "1d" } as never), /no option `kep`/);
 });
 
+story("a stream takes `text` and `bytes` of another copy of the library", async ({ kv }) => {
+  const other = await import(`../../client/values/codec.ts?${"copy"}`);
+  assert.is.not(other.text.decode, text.decode);
+  await kv.stream("lines", other.text).append("a");
+  assert.equal(await stored(kv.stream("lines", other.bytes)), [Uint8Array.of(97)]);
+});
+
 story("appends share requests, and keep the order of the program", async (lab) => {
   let requests = 0;
   const { kv } = relayedClient(lab, (_, send) => (requests++, send()), { sharesRequests: true });
