@@ -193,8 +193,10 @@ scenario("a data directory that is a file, or cannot be written", async (scope) 
   const isSuperuser = process.getuid?.() === 0;
   if (!isSuperuser) chmodSync(directory, 0o555);
   const closed = isSuperuser ? "/proc/kv-data" : join(directory, "closed");
+  // That file system also cannot sync, which the node would report first.
+  const flags = isSuperuser ? ["--unsafe-disk"] : [];
   for (const form of ["executable", "bun", "deno", "node"] as const) {
-    await assertRefused(scope, { cluster, form, dataDir: closed, names: closed });
+    await assertRefused(scope, { cluster, form, dataDir: closed, names: closed, flags });
   }
   chmodSync(directory, 0o755);
 });

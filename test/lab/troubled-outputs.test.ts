@@ -60,7 +60,7 @@ async function story(lab: Lab): Promise<void> {
     }
   };
   const [endings] = await Promise.all([lab.times(jobCount, ask), harm()]);
-  assert.equal([...new Set(endings)].sort(), ["closed", "not_found"]);
+  assert.equal(new Set(endings), new Set(["closed", "not_found"]));
   for (const { life } of workers) life.isDead = false;
   await Promise.all(workers.map(({ worker }) => worker.stop()));
 }

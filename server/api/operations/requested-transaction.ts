@@ -110,14 +110,12 @@ function checkStep(fields: Fields, { then, otherwise }: RequestedTransaction): v
 }
 
 function checkRestarts(fields: Fields, name: string, side: readonly RequestedOperation[]): void {
-  const at = side.findIndex(
-    (each, at) => isRestart(each) && each.owner === null && side[at - 1]?.op !== "addJob",
-  );
-  if (at < 0) return;
-  fields.fail(
-    `${name}[${at}].owner`,
-    "is missing; give it, or put the operation after an `addJob`",
-  );
+  for (const [at, each] of side.entries())
+    if (isRestart(each) && each.owner === null && side[at - 1]?.op !== "addJob")
+      fields.fail(
+        `${name}[${at}].owner`,
+        "is missing; give it, or put the operation after an `addJob`",
+      );
 }
 
 function readFinish(fields: Fields, queue: string): FinishJobOperation {
