@@ -1,7 +1,7 @@
 /** The option `output` of a new job. The nodes end that stream with the job (`server/state/jobs/job-outputs.ts`). */
 
 import { checkSameClient, partsOfCommit, type Transaction } from "../keys/transaction.ts";
-import type { OutputOptions } from "../requests/new-job.ts";
+import type { AddOptions, OutputOptions } from "../requests/new-job.ts";
 import { partsOfStream, type Stream, type StreamParts } from "../streams/stream.ts";
 import { badArgument } from "../values/error.ts";
 
@@ -26,8 +26,7 @@ export function partsOfOutput<T>(
 /** The result of `adding` stays the first one. */
 export function withOutput(
   adding: Transaction<["addJob"], [], false>,
-  output: OutputOptions["output"],
-  id: unknown,
+  { output, id }: AddOptions & OutputOptions,
 ): Transaction<["addJob"], [], false> {
   const { fields } = partsOfOutput(output, adding, "output");
   if ((id ?? null) === null) {

@@ -225,7 +225,7 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
    */
   output<Message>(stream: Stream<Message>): Promise<JobOutput<Message>> {
     const detail =
-      "`output` needs a step, whose commit closes the stream; call it first in `job.step(name, async () => …)`";
+      "`output` needs a step, whose commit closes the stream; call it in `job.step(name, async () => …)`, before the first `await`";
     return (
       this.#runningStep?.outputs.open(stream) ??
       Promise.reject(badArgument(detail, "job", { outcome: "not_applied" }))

@@ -237,13 +237,14 @@ export class StepOutputs {
   /** Makes the commit of the step close the outputs of its last run, and delete those that only earlier runs had. */
   withEnds(txn: Transaction<[], [], false>): Transaction<[], [], false> {
     for (const stream of this.#owned) {
-      const own = txn[partsOfCommit].operations.flatMap((each) =>
-        "stream" in each && each.stream === stream ? [each] : [],
+      const isEnded = txn[partsOfCommit].operations.some(
+        (each) =>
+          "stream" in each && each.stream === stream && (each.op === "deleteStream" || each.close),
       );
-      if (own.some((each) => each.op === "deleteStream" || each.close === true)) continue;
+      if (isEnded) continue;
       const close = this.#present.get(stream)?.close;
       if (close === undefined) txn.do({ op: "deleteStream", stream });
-      else txn.do(own.length === 0 ? close : { op: "appendStream", stream, close: true });
+      else txn.do(close);
     }
     return txn;
   }

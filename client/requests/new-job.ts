@@ -49,7 +49,7 @@ export interface GroupOptions {
 export interface OutputOptions {
   /**
    * A stream from `kv.stream`. It is created with the job, so that a reader finds it before a step writes it through `job.output`.
-   * If the job ends before a step has closed the stream, its readers get `not_found`. It needs `id`.
+   * If the job ends before a step has closed the stream, its readers get `not_found`. It needs `id`, and allows no `idUntil`.
    */
   readonly output?: { readonly name: string; creating(): unknown } | undefined;
 }

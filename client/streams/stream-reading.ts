@@ -84,8 +84,7 @@ async function pageAfter(source: StreamSource, { offset, waits, recency, signal 
       throw errorWith(error, { message, field: "after" });
     }
     if (!KvError.is(error, "compacted")) throw error;
-    // Old data might have an earlier run of the stream, so this read is linearizable.
-    const first = await fetchPage(source, { offset: "-1" }, signal);
+    const first = await fetchPage(source, { offset: "-1", ...recency }, signal);
     if (startOf(first.offset) !== startOf(offset)) return { ...first, isRestart: true };
     const message = `the stream ${JSON.stringify(source.name)} no longer has the messages after this offset; read it again without \`after\``;
     throw errorWith(error, { message, field: "after" });

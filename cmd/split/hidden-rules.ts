@@ -20,6 +20,7 @@ import {
   queueOfPlace,
   tokenOfPlace,
 } from "../../server/state/rows/hidden-rows.ts";
+import { headOf, isHeadKey } from "../../server/state/streams/stream-rows.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { archiveElections } from "../../server/store/archive.ts";
 import { standbyElections } from "../../server/store/standby.ts";
@@ -83,6 +84,14 @@ const withRecord: Rule = (row, parent, name) => {
   return withQueue({ ...row, value }, parent, name);
 };
 
+/** The head of a job's output names the queue. */
+const withStream: Rule = (row, parent, name) => {
+  const head = isHeadKey(row.key) ? headOf(row) : null;
+  if (head?.owner === undefined) return byName(row, parent, name);
+  const json = JSON.stringify({ ...head, owner: parent.plan.renames.owner(head.owner) });
+  return byName({ ...row, value: new TextEncoder().encode(json) }, parent, name);
+};
+
 const placeIn = (shard: number, row: Row): Placed => [
   shard,
   { ...row, key: placeKey(queueOfPlace(row.key) ?? "", movedTo(shard, tokenOfPlace(row.key))) },
@@ -144,7 +153,7 @@ export const hiddenRules: ReadonlyMap<string, Rule> = new Map(
     taken: withJob,
     group: withState(() => jobGroupLanes),
     steps: withQueue,
-    stream: byName,
+    stream: withStream,
     // The row without a name makes the sweep run.
     "stream-sweep": (row, parent, name) => (name === "" ? toAll : byName)(row, parent, name),
     series: byName,

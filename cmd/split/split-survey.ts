@@ -8,7 +8,7 @@ import { byteSizeText } from "../../server/store/format/byte-size.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import { reply, type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
-import { fitsLayout, partedChildText } from "../transfer/jobs.ts";
+import { fitsLayout, partedJobText } from "../transfer/jobs.ts";
 import { baseOfQueue } from "../transfer/queue-renames.ts";
 import { UnfitObjects, type UnfitKind } from "../transfer/unfit-objects.ts";
 import { partOfQueue } from "../transfer/unfit-queues.ts";
@@ -80,7 +80,7 @@ export class SplitSurvey {
     if (this.#firstLayout === null) return;
     const part = partOfQueue(row);
     if (part !== null) this.#checkQueue(baseOfQueue(part.queue));
-    const parted = partedChildText(row, this.#firstLayout);
+    const parted = partedJobText(row, this.#firstLayout);
     if (parted !== null) this.addProblem(parted);
   }
 

@@ -210,8 +210,8 @@ class Pass {
     this.#isPartial = flags.partial === true;
     this.source = new TextSource(bytesOf(name), encodingOf(flags));
     this.reader = new EntryReader(readerOptions(flags, options));
-    this.#streams = new StreamReader(options.names.prefix);
     this.renames = renamesOf(flags);
+    this.#streams = new StreamReader(options.names.prefix, this.renames);
     this.queues = new UnfitQueues(layout, this.renames);
     this.objects = new UnfitObjects(layout);
     this.boundaries = new BoundaryReader({

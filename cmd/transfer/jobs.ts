@@ -5,7 +5,7 @@
  * which stay unchanged.
  */
 
-import { shardKeyOfPrefix, type ShardLayout } from "../../client/wire/shard-key.ts";
+import { shardKeyOfPrefix, shardOfKey, type ShardLayout } from "../../client/wire/shard-key.ts";
 import { countJobs } from "../../server/domains/jobs/operations.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { counted } from "../../server/store/format/counted.ts";
@@ -87,14 +87,19 @@ export class SkippedJobs {
 export const fitsLayout = (queue: string, layout: ShardLayout | null): boolean =>
   layout === null || shardKeyOfPrefix(`${queue}/`, layout.depth) !== null;
 
-/** The problem if the row is the state of a child whose end could not reach its parent with this layout. Otherwise null. */
-export function partedChildText(
+/** The problem if the row is the state of a job whose end could not reach its parent or its output with this layout. Otherwise null. */
+export function partedJobText(
   { key, value }: Pick<Exported, "key" | "value">,
   layout: ShardLayout | null,
 ): string | null {
   const job = layout && jobIn(key);
-  const parent = job && jobStateIn(value).parent;
-  if (!layout || !job || !parent) return null;
+  if (!layout || !job) return null;
+  const { parent, outputs = [] } = jobStateIn(value);
+  const shard = fitsLayout(job.queue, layout) ? shardOfKey(key, layout) : null;
+  const output = outputs.find((name) => shard !== null && shardOfKey(name, layout) !== shard);
+  if (output !== undefined)
+    return `a job of the queue ${renderKey(job.queue)} has the output ${renderKey(output)}, which would be on another shard; let such jobs end or cancel them, and give outputs the shard key of their queue`;
+  if (!parent) return null;
   const [own, other] = [job, parent].map(({ queue }) =>
     shardKeyOfPrefix(`${queue}/`, layout.depth),
   );

@@ -7,6 +7,7 @@ import { placeOfRecordKey } from "../../client/objects/call-rows.ts";
 import { UsageError } from "../../node/process/exit.ts";
 import { decodeJson } from "../../server/base/json.ts";
 import { failedQueue, isOfQueue } from "../../server/state/commands/job-rows.ts";
+import { withQueueRenamed } from "../../server/state/streams/stream-owner.ts";
 import { shownValue } from "../../server/store/failure.ts";
 import { shellWord } from "../../server/store/format/shell-word.ts";
 import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
@@ -109,12 +110,24 @@ export class QueueRenames {
     const to = this.queue(from);
     const json = jobIn(row.key) && decodeJson(row.value);
     const moved = to === from ? null : withFailureKeysMoved(json, from, to);
-    const state = this.#withParentMoved(moved ?? json) ?? moved;
+    const parented = this.#withParentMoved(moved ?? json) ?? moved;
+    const state = this.#withOutputsMoved(parented ?? json) ?? parented;
     return {
       ...row,
       key: to + row.key.slice(from.length),
       value: state === null ? row.value : jsonBytes(state),
     };
+  }
+
+  /** The owner of a stream, which may name the queue of a job. */
+  owner(owner: string): string {
+    return withQueueRenamed(owner, (queue) => this.queue(this.#prefix + queue));
+  }
+
+  /** Null unless this is the state of a job whose outputs get the prefix. */
+  #withOutputsMoved(state: unknown): RecordFields | null {
+    if (this.#prefix === "" || !isObject(state) || !Array.isArray(state["outputs"])) return null;
+    return { ...state, outputs: state["outputs"].map((name: string) => this.#prefix + name) };
   }
 
   /** Null unless this is the state of a child whose parent's queue gets another name. */

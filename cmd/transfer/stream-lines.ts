@@ -13,13 +13,14 @@ import { ttlMsMax } from "../../server/state/commands/command.ts";
 import { dateMsMax, dateMsMin } from "../../server/state/commands/dates.ts";
 import { chosenOffsetMax, offsetOfText } from "../../server/state/commands/stream.ts";
 import { countField } from "../../server/store/field.ts";
-import { streamLabelForm, streamNameProblem } from "../../server/store/format/stream-json.ts";
+import { isOwner, streamNameProblem } from "../../server/store/format/stream-json.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
 import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
 import { contentTypeField } from "../../server/api/operations/common-fields.ts";
 import { InputProblem } from "./entry.ts";
 import type { InputRecord } from "./json-records.ts";
 import type { RecordFields } from "./record-fields.ts";
+import type { QueueRenames } from "./queue-renames.ts";
 
 const offset = v.pipe(
   v.string(),
@@ -39,7 +40,7 @@ const startSchema = v.strictObject({
   /** The time until `expiresAtMs` at the export, for `--hold-dates`. */
   expiresInMs: v.optional(countField()),
   keepMs: durationMs,
-  owner: v.optional(v.pipe(v.string(), v.regex(streamLabelForm))),
+  owner: v.optional(v.pipe(v.string(), v.check(isOwner))),
 });
 
 const appendSchema = v.strictObject({
@@ -72,11 +73,13 @@ export function appendJson({ kvStream, ...append }: StreamAppend, { contentType 
 /** Checks that the lines of each stream are whole and in their order. */
 export class StreamReader {
   readonly #prefix: string;
+  readonly #renames: Pick<QueueRenames, "owner">;
   /** The stream whose last line is still to come. */
   #open: { readonly start: StreamStart; readonly offset: string } | null = null;
 
-  constructor(prefix: string) {
+  constructor(prefix: string, renames: Pick<QueueRenames, "owner">) {
     this.#prefix = prefix;
+    this.#renames = renames;
   }
 
   /** Throws an `InputProblem`. */
@@ -88,6 +91,7 @@ export class StreamReader {
       throw new InputProblem(firstLine, `is a line of a stream with an invalid "${field}"`);
     }
     const part = { ...parsed.output, kvStream: this.#prefix + parsed.output.kvStream };
+    if ("first" in part && part.owner !== undefined) part.owner = this.#renames.owner(part.owner);
     const problem = this.#problemOf(part);
     if (problem !== null) throw new InputProblem(firstLine, problem);
     if ("first" in part) this.#open = { start: part, offset: part.first };

@@ -8,21 +8,14 @@ import { jobResultKey, jobValueKey, scheduleLane } from "../../server/state/comm
 import { counted } from "../../server/store/format/counted.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
 import { listed, listedMax, type Exported } from "./entry.ts";
-import {
-  fitsLayout,
-  hasJobState,
-  jobIn,
-  partedChildText,
-  queueOfGate,
-  queueOfPage,
-} from "./jobs.ts";
+import { fitsLayout, hasJobState, jobIn, partedJobText, queueOfGate, queueOfPage } from "./jobs.ts";
 import { baseOfQueue, type QueueRenames } from "./queue-renames.ts";
 
 export class UnfitQueues {
   readonly #layout: ShardLayout | null;
   readonly #renames: QueueRenames;
   readonly #queues = new Map<string, { jobs: number; schedules: number }>();
-  #partedChild: string | null = null;
+  #partedJob: string | null = null;
 
   constructor(layout: ShardLayout | null, renames: QueueRenames) {
     this.#layout = layout;
@@ -32,7 +25,7 @@ export class UnfitQueues {
   add(entry: Exported): void {
     const part = this.#layout && partOfQueue(entry);
     if (part === null) return;
-    this.#partedChild ??= partedChildText(entry, this.#layout);
+    this.#partedJob ??= partedJobText(entry, this.#layout);
     if (fitsLayout(baseOfQueue(part.queue), this.#layout)) return;
     const counts = this.#queues.get(part.queue) ?? { jobs: 0, schedules: 0 };
     if (part.valueKey !== null)
@@ -43,7 +36,7 @@ export class UnfitQueues {
   /** Names the queues so far, and says how to import them. Null if all queues fit. */
   get problem(): string | null {
     const counts = this.#queues;
-    if (counts.size === 0) return this.#partedChild;
+    if (counts.size === 0) return this.#partedJob;
     const queues = listed(
       Array.from(counts, ([queue, { jobs, schedules }]) => {
         const rest = schedules === 0 ? "" : `, ${counted(schedules, "schedule", "schedules")}`;

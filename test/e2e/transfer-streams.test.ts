@@ -29,11 +29,14 @@ scenario("streams move from shards to shards, and a saved offset continues", asy
   const check = await fillSampleStreams(kv.keyspace("from"));
   await kv.keyspace("from").put("chats/1", "key");
   const lines = await exported(scope, "--keyspace from");
-  assert.is(await imported(scope, lines, "--keyspace to"), "0 imported 1 key and 3 streams\n");
+  assert.is(await imported(scope, lines, "--keyspace to"), "0 imported 3 keys and 4 streams\n");
   await check(kv.keyspace("to"));
-  assert.is(await imported(scope, lines, "--keyspace to"), "0 imported 1 key and 3 streams\n");
+  assert.match(
+    await imported(scope, lines, "--keyspace to"),
+    /^0 imported 1 key and 4 streams\nkv: 1 job was skipped/,
+  );
   assert.is(await textAfter(kv.keyspace("to"), "chats/1"), "abc");
-  assert.is((await exported(scope, "--keyspace from --skip-streams")).length, 1);
+  assert.is((await exported(scope, "--keyspace from --skip-streams")).length, 3);
 });
 
 scenario(
@@ -61,6 +64,19 @@ scenario(
     assert.ok(bare(await exported(scope, "copy/")) === bare(lines));
   },
 );
+
+scenario("an output follows its job to another name, and not to another shard", async (scope) => {
+  using kv = client();
+  await kv.jobs("ai/asks").add("", { id: "j", output: kv.stream("ai/reply") });
+  const lines = await exported(scope, "ai/");
+  await createKeyspaceAt(cluster().node(1), { name: "apart", shards: 4, replicas: 1 });
+  const parted = await imported(scope, lines, "--keyspace apart --rename-queue ai/asks={b}");
+  assert.match(parted, /^[12] .*has the output ai\/reply, which would be on another shard/s);
+  assert.match(await imported(scope, lines, "--prefix x/ --rename-queue x/ai/asks=z"), /^0 /);
+  assert.ok(await kv.jobs("z").cancel("j"));
+  assert.is(await textAfter(kv, "x/ai/reply"), 404);
+  assert.is(await textAfter(kv, "ai/reply"), "[]");
+});
 
 const offset = (at: number): string =>
   ["7", at.toString(16)].map((hex) => hex.padStart(14, "0")).join("_");

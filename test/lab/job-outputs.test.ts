@@ -195,6 +195,8 @@ story(
       (await rejection(jobs.add("", { id: 1, output: "r" as never }))).message,
       "takes a stream",
     );
+    const shared = await rejection(jobs.add("", { ...options, idUntil: "taken" }));
+    assert.match(shared.message, "could give two jobs one output");
     await lab.kv.transact((tx) => tx.add(jobs, "", options));
     const reader = follower(reply);
     await reply.append("log");
@@ -212,6 +214,21 @@ story(
     await reply.delete();
     await jobs.add("", options);
     assert.is(await reply.info(), undefined);
+  },
+);
+
+story(
+  "an append to the open output of a step is rejected, because a retry would erase it",
+  async (lab) => {
+    const { jobs, reply, reader } = await begin(lab);
+    const worker = startWorker(jobs, (job) =>
+      job.step("s", async () => {
+        const output = await job.output(reply);
+        output.write((await rejection(reply.append("lost"))).code);
+      }),
+    );
+    assert.equal([await reader.ended, reader.shown, reader.restarts], ["closed", ["conflict"], 0]);
+    await worker.stop();
   },
 );
 

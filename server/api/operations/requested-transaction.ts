@@ -110,12 +110,20 @@ function checkStep(fields: Fields, { then, otherwise }: RequestedTransaction): v
 }
 
 function checkRestarts(fields: Fields, name: string, side: readonly RequestedOperation[]): void {
-  for (const [at, each] of side.entries())
-    if (isRestart(each) && each.owner === null && side[at - 1]?.op !== "addJob")
+  for (const [at, each] of side.entries()) {
+    if (!isRestart(each) || each.owner !== null) continue;
+    const job = side[at - 1];
+    if (job?.op !== "addJob")
       fields.fail(
         `${name}[${at}].owner`,
         "is missing; give it, or put the operation after an `addJob`",
       );
+    else if (job.options?.idUntil !== undefined)
+      fields.fail(
+        `${name}[${at - 1}].idUntil`,
+        "could give two jobs one output; leave out one of the two",
+      );
+  }
 }
 
 function readFinish(fields: Fields, queue: string): FinishJobOperation {

@@ -71,6 +71,12 @@ const missingAppends = lostOffset(
   "the stream no longer has the messages after this offset, or a restore has undone the offset",
 );
 
+const laterOffset: Failure = {
+  ok: false,
+  code: "stale",
+  detail: "this standby does not have the offset yet; retry, or read from its source",
+};
+
 export async function findStream(
   store: ReadStore,
   name: string,
@@ -194,7 +200,10 @@ export class StreamReader {
     ];
     if (this.#recency.level !== "local" || typeof offset === "string") return found;
     const isInDoubt = found.ok ? isAhead(offset, found.head) : found === noStream;
-    return isInDoubt ? findStream(this.#store, this.#name) : found;
+    const newest = isInDoubt ? await findStream(this.#store, this.#name) : found;
+    if (newest.ok || newest.code !== "wrong_host") return newest;
+    // A standby cannot get newer data.
+    return found.ok ? laterOffset : found;
   }
 
   async #pageOf({ head, revision }: FoundStream): Promise<StreamPage | Failure> {

@@ -84,6 +84,10 @@ function ownText({ reason, key, numbers: [a, b], violation }: Rejection): Reject
       const detail = `another writer has appended to the stream ${keyText}, or has closed it; give each step its own stream`;
       return { detail, field: "owner" };
     }
+    case "streamOfStep": {
+      const detail = `the stream ${keyText} is the output of a step, whose next run would erase this message; write it through \`job.output\`, or append to another stream`;
+      return { detail, field: "value" };
+    }
     case "streamClosed":
       return { detail: `the stream ${keyText} is closed; append to a new stream`, field: "close" };
     case "streamMoved": {

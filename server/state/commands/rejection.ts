@@ -39,6 +39,7 @@ export const rejectionReasons = [
   "producerFenced",
   "producerGap",
   "epochUnstarted",
+  "streamOfStep",
 ] as const;
 
 export type RejectionReason = (typeof rejectionReasons)[number];

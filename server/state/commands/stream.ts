@@ -7,8 +7,10 @@ import { contentTypeBytesMax, noBytes, valueBytesMax } from "./row.ts";
 
 /** Maximum bytes of the name of a stream. */
 export const streamNameBytesMax = 1_024;
-/** Maximum bytes of a producer's id, a `Stream-Seq` and an owner. */
+/** Maximum bytes of a producer's id, a `Stream-Seq` and the owner in a restart. */
 export const streamLabelBytesMax = 255;
+/** Maximum bytes of a stored owner, which may also name a queue and a job (`../streams/stream-owner.ts`). */
+export const streamOwnerBytesMax = 8_192;
 
 /** A place in a stream. `start` tells the stream from earlier ones of its name. `at` is 0 before the first append, and then grows. */
 export interface Offset {
@@ -132,7 +134,7 @@ export function readStreamOperation(reader: Reader): StreamOperation | null {
     after: readOffset(reader),
     offset: readOffset(reader, chosenOffsetMax),
     seq: label(),
-    owner: label(),
+    owner: reader.textOrNil(streamOwnerBytesMax),
   };
   const id = label();
   const producer = id === null ? null : { id, epoch: reader.count(), seq: reader.count() };

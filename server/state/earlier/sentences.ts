@@ -52,6 +52,7 @@ function releasedSentence({ reason, key, numbers: [a, b] }: Rejection): string {
     case "streamDiffers":
     case "streamType":
     case "streamOwned":
+    case "streamOfStep":
     case "streamClosed":
     case "streamMoved":
     case "streamSeq":

@@ -364,7 +364,7 @@ function stateToMove({ stateBytes }: MovingJob, { kind, error, errorDetail }: Jo
 
 /** Jobs in the queue of failed jobs have no limit of tries. */
 function failureOf(
-  { attempt: attempts, isTaken, retryMs, keysIfFailed = [], ...kept }: JobState,
+  { attempt: attempts, isTaken, retryMs, keysIfFailed = [], outputs: _, ...kept }: JobState,
   { queue, priority, clocks }: { queue: string; priority: number; clocks: JobClocks },
 ): Destination {
   const failure = {

@@ -6,22 +6,17 @@
  *   2. The state of the job lists the stream, and the owner of the stream begins with the label of the job. An import can write
  *      any state, so only both together count.
  *   3. When the job leaves its queue, each open output is deleted, because it is empty or has half of the output of a step.
- *      If the program has appended to it outside a step, it is closed instead.
+ *      If the program has appended to it, which is possible only before a step has it, it is closed instead.
  */
 
-import { createHash } from "node:crypto";
 import type { Index } from "../../raft/entry.ts";
 import type { Failed } from "../commands/failed.ts";
 import { jobOfKey, tokenOf } from "../commands/job-rows.ts";
-import {
-  streamLabelBytesMax,
-  streamOperation,
-  type StreamOperation,
-  type StreamResult,
-} from "../commands/stream.ts";
+import { streamOperation, type StreamOperation, type StreamResult } from "../commands/stream.ts";
 import type { TransactionCondition } from "../commands/transaction.ts";
 import type { RowReader, Rows } from "../rows/rows.ts";
 import { resultOf, runOnStream } from "../streams/stream-operation.ts";
+import { ownerOfJob } from "../streams/stream-owner.ts";
 import { headKey, headOf, type StreamHead } from "../streams/stream-rows.ts";
 import { jobAt, type Job } from "./job-record.ts";
 import type { Jobs } from "./job-table.ts";
@@ -37,15 +32,7 @@ export function jobOfCondition({ kind, key, not }: TransactionCondition): TokenO
   return place && { queue: place.queue, token: tokenOf(place) };
 }
 
-/** One half of an owner. */
-const bounded = (text: string): string =>
-  2 * text.length < streamLabelBytesMax
-    ? text
-    : createHash("sha256").update(text).digest("base64url");
-
-/** A later job with the same id has the same label. */
-const labelOf = ({ queue, id, state }: Job): string =>
-  `${bounded([queue, state.id ?? id].map((part) => encodeURIComponent(part.toWellFormed())).join("/"))}/`;
+const labelOf = ({ queue, id, state }: Job): string => ownerOfJob(queue, state.id ?? id);
 
 /** Null unless the stream is an open output of the job. */
 function openOutput(rows: RowReader, job: Job, name: string): StreamHead | null {
@@ -62,10 +49,7 @@ export function restartOutput(
   const [{ key: name, owner: step }, jobs] = [operation, rows.jobs as Jobs | undefined];
   const job = named && jobs?.withToken(named.queue, named.token);
   if (!job) return step === null ? resultOf(null) : runOnStream(rows, operation, revision);
-  // With `idUntil`, an earlier job with this id may still write.
-  const inUse = step === null ? openOutput(rows, job, name) : null;
-  const owned = { ...operation, owner: labelOf(job) + bounded(step ?? "") };
-  const result = inUse === null ? runOnStream(rows, owned, revision) : resultOf(inUse);
+  const result = runOnStream(rows, { ...operation, owner: labelOf(job) + (step ?? "") }, revision);
   const { outputs: listed = [] } = job.state;
   if (result.op === "failed" || listed.includes(name)) return result;
   const outputs = [...listed.filter((each) => openOutput(rows, job, each) !== null), name];

@@ -25,6 +25,7 @@ import {
   rowsBefore,
   type StreamHead,
 } from "./stream-rows.ts";
+import { isOwnerOfStep, mayRestart } from "./stream-owner.ts";
 import { sweepLater } from "./stream-sweep.ts";
 
 /** A stream that trims its messages remembers an idle producer for at least this time. */
@@ -117,10 +118,7 @@ function restart(rows: Rows, operation: StreamOperation, target: Target): Stream
   if (!hasType(head, operation)) return rejected("streamType", name);
   if (head.tail.at === 0 && head.isClosed !== true)
     return append(rows, operation, { ...target, head: { ...head, owner } });
-  // The label of a job ends with a slash, and stands for all its steps (`../jobs/job-outputs.ts`).
-  const isOwn =
-    owner?.endsWith("/") === true ? head.owner?.startsWith(owner) : head.owner === owner;
-  if (owner === undefined || isOwn !== true) return rejected("streamOwned", name);
+  if (owner === undefined || !mayRestart(owner, head.owner)) return rejected("streamOwned", name);
   const { type, idleMs, keepMs } = head;
   const tail = { start: Math.max(head.tail.start + 1, revision), at: 0 };
   const again = { id: Math.max(head.id + 1, revision), type, tail, owner, idleMs, keepMs };
@@ -198,6 +196,9 @@ function obstacleOf(
     return isPlainClose ? resultOf(head) : rejected("streamClosed", name, tail.start, tail.at);
   }
   if (value.length > 0 && !hasType(head, operation)) return rejected("streamType", name);
+  // The next run of the step would erase the message. The step itself names the last offset.
+  if (value.length > 0 && (after ?? offset) === null && isOwnerOfStep(head.owner))
+    return rejected("streamOfStep", name);
   if (isRepeated) return resultOf(head, { repeatedThrough: last });
   const expected = producer?.epoch === epoch ? last + 1 : 0;
   if (producer !== null && producer.seq > expected) {

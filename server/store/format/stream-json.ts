@@ -7,6 +7,7 @@ import {
   offsetOfText,
   offsetText,
   streamLabelBytesMax,
+  streamOwnerBytesMax,
   streamNameBytesMax,
   streamOperation,
   type Offset,
@@ -39,8 +40,11 @@ export function streamNameProblem(name: string): string | null {
   return /(?:^|\/)\.\.?(?:\/|$)/.test(name) ? "has the segment . or ..; use another name" : null;
 }
 
-/** A producer's id, a `Stream-Seq` or an owner. */
+/** A producer's id or a `Stream-Seq`. */
 export const streamLabelForm: RegExp = new RegExp(`^[ -~]{1,${streamLabelBytesMax}}$`);
+
+export const isOwner = (text: string, bytesMax = streamOwnerBytesMax): boolean =>
+  text.length <= bytesMax && /^[ -~]+$/.test(text);
 
 /**
  * The bytes that an append stores, or the problem of `body`. JSON is stored as the text of an array, so that its numbers keep their
@@ -76,7 +80,7 @@ export function readStreamJson(fields: Fields, op: StreamOp): StreamOperation {
   if (op === "deleteStream") return bare;
   const contentType = fields.contentType();
   const settings = { ...bare, contentType, ...readSettings(fields) };
-  const owner = op !== "appendStream" && fields.has("owner") ? readOwner(fields) : null;
+  const owner = op !== "appendStream" && fields.has("owner") ? readOwner(fields, op) : null;
   if (op === "restartStream") return { ...settings, owner };
   const closes = fields.boolean("close", false);
   const offset = readOffset(fields, "offset");
@@ -102,10 +106,11 @@ function readSettings(fields: Fields): Pick<StreamOperation, "idleMs" | "dateMs"
   return { idleMs, keepMs, dateMs };
 }
 
-function readOwner(fields: Fields): string {
+function readOwner(fields: Fields, op: StreamOp): string {
   const owner = fields.text("owner");
-  const form = `1 to ${streamLabelBytesMax} printable ASCII characters`;
-  return streamLabelForm.test(owner) ? owner : fields.wrong("owner", form);
+  const max = op === "restartStream" ? streamLabelBytesMax : streamOwnerBytesMax;
+  const form = `1 to ${max} printable ASCII characters`;
+  return isOwner(owner, max) ? owner : fields.wrong("owner", form);
 }
 
 function readOffset(fields: Fields, name: string): Offset | null {

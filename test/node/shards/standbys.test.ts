@@ -61,12 +61,22 @@ scenario("a standby follows each shard, and serves them after its promotion", as
   });
   // An offset that the standby may still get must not make a reader discard its messages.
   const later = `${offset.slice(0, -4)}ffff`;
-  for (const query of ["", `?level=local&offset=${later}`])
-    assert.is((await ask(`GET /keyspaces/far/v1/stream/chat${query}`)).status, 421);
+  for (const [path, status] of [
+    ["chat", 421],
+    [`chat?level=local&offset=${later}`, 503],
+    [`deleted?level=local&offset=${offset}`, 404],
+  ])
+    assert.is((await ask(`GET /keyspaces/far/v1/stream/${path}`)).status, status);
+  const replaced = chatOf(kv).appending(2).and(chatOf(kv).closing());
   const followed: unknown[] = [];
   for await (const { messages } of chatOf(standby.node().kv).read({ level: "local" })) {
     if (followed.push(...messages) === 1)
-      await chatOf(kv).appending(2).and(chatOf(kv).closing()).commit();
+      await kv
+        .keyspace("far")
+        .txn()
+        .do({ op: "deleteStream", stream: "chat" })
+        .and(replaced)
+        .commit();
   }
   assert.equal(followed, [1, 2]);
   const metrics = (await ask("GET /metrics")).text;

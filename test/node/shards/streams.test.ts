@@ -93,4 +93,15 @@ scenario(
   },
 );
 
+scenario("a split that renames a queue keeps the outputs of its jobs", async (scope) => {
+  const { kv, backUp, split } = await splitScene(scope);
+  await kv.jobs("asks").add("", { id: "j", output: kv.stream("{ai}/reply") });
+  assert.match(
+    await split(await backUp(), { acceptLoss: true, renameQueue: ["asks={ai}"] }),
+    /^ok/,
+  );
+  assert.ok(await kv.keyspace("new").jobs("{ai}").cancel("j"));
+  assert.is(await textAfter(kv.keyspace("new"), "{ai}/reply"), 404);
+});
+
 test.run();

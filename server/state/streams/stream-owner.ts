@@ -1,0 +1,27 @@
+/**
+ * The owner of a job's output (`../jobs/job-outputs.ts`) is `job:QUEUE/ID/STEP`, with each part percent-encoded. STEP is empty until a
+ * step has the stream. ID is the id that the program has chosen, so a later job with that id is the same owner.
+ */
+
+import { unescape } from "node:querystring";
+
+const form = /^job:([^/]*)(\/[^/]*\/)(.*)$/s;
+
+const encoded = (text: string): string => encodeURIComponent(text.toWellFormed());
+
+/** The owners of all steps of the job begin with this text. */
+export const ownerOfJob = (queue: string, id: string): string =>
+  `job:${encoded(queue)}/${encoded(id)}/`;
+
+export const isOwnerOfStep = (owner: string | undefined): boolean =>
+  owner !== undefined && (form.exec(owner)?.[3] ?? "") !== "";
+
+/** Whether `owner` may restart a stream of the owner `present`. A job may restart the outputs of its steps. */
+export const mayRestart = (owner: string, present = ""): boolean =>
+  form.exec(owner)?.[3] === "" ? present.startsWith(owner) : present === owner;
+
+/** The owner after its queue has got another name. Other owners stay. */
+export function withQueueRenamed(owner: string, rename: (queue: string) => string): string {
+  const [, queue, id, step] = form.exec(owner) ?? [];
+  return queue === undefined ? owner : `job:${encoded(rename(unescape(queue)))}${id}${step}`;
+}
