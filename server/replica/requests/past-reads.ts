@@ -114,7 +114,7 @@ function readAt<T extends object>(
 const unknownJobs = (queue: string, revision: number): Failure =>
   badRequest(
     `the jobs of the queue ${shownValue(queue)} have changed since revision ${revision}, and the history does not have them; ` +
-      "a new run of kv export, version 2.0 or later, keeps them",
+      "this export cannot continue; export again from the start, with kv 2.0 or later",
     "jobs",
   );
 
