@@ -5,12 +5,13 @@
  *     mkdir /tmp/clients && npm install --prefix /tmp/clients ioredis etcd3 bullmq @dbos-inc/dbos-sdk @durable-streams/server@0.3.7
  *     npm run bench -- manual --etcd /opt/etcd/etcd --packages /tmp/clients --postgres /usr/lib/postgresql/15/bin
  *
- * `--only http,jobs` selects sections. `--other EXECUTABLE` adds another build of kv to the jobs and the steps.
+ * `--only http,jobs` selects sections. `--other CHECKOUT` adds the built `kv` and the client of another version to the jobs and the steps.
  * A benchmark that fails, or misses a goal of its own, does not end the run.
  */
 
 import { spawnSync } from "node:child_process";
 import { cpus } from "node:os";
+import { join } from "node:path";
 import { parseArgs } from "node:util";
 
 const { values: flags } = parseArgs({
@@ -26,7 +27,10 @@ const { values: flags } = parseArgs({
 const etcd = ["--etcd", flags.etcd];
 const packages = ["--packages", flags.packages];
 const postgres = ["--postgres", flags.postgres];
-const other = flags.other === undefined ? [] : ["--other", flags.other];
+const other =
+  flags.other === undefined
+    ? []
+    : ["--other", join(flags.other, "kv"), "--other-client", join(flags.other, "client/client.ts")];
 const words = (text: string): string[] => text.split(" ");
 
 /** The arguments of `test/programs.ts` for each section of the page. */
