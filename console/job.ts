@@ -1,5 +1,6 @@
 /** One job: its state, its error, its progress, its value, and the jobs and steps that it waits for. The view follows the job. */
 
+import { progressPrefix } from "../client/wire/job-progress.ts";
 import { readableBelow, tabMayRead, tabMayWrite } from "./access.ts";
 import { fact, h, refresh, replace, scrolling, type Child } from "./dom.ts";
 import { amountText, bytesText, countText, keyText, linesText } from "./format.ts";
@@ -34,11 +35,9 @@ interface SeenJob extends JobSteps {
   readonly isWritable: boolean;
 }
 
-const progressKey = (queue: string, id: string): string => `${queue}/progress/${id}`;
-
 async function readJob(queue: string, id: string, signal: AbortSignal): Promise<SeenJob> {
   const job = await jobWithId(queue, id, signal);
-  const key = progressKey(queue, job?.id ?? id);
+  const key = progressPrefix(queue) + (job?.id ?? id);
   const [steps, progress, status] = await Promise.all([
     stageOf(job) === undefined ? noSteps : stepsOfJob(queue, job?.uniqueId ?? id, signal),
     (await tabMayRead(key)) ? entryFrom(key, signal) : undefined,

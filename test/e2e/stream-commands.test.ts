@@ -7,6 +7,7 @@ import { onStream } from "../node/shards/sample-streams.ts";
 import { Cluster, formationMs } from "./cluster.ts";
 import { kvProcessAt, outcomeAt } from "./keyspaces.ts";
 import { scenario } from "./scope.ts";
+import { assertCaughtUp, startStandby, urlOfNode } from "./standby-scene.ts";
 import { until } from "./wait.ts";
 
 const withoutOffsets = (text: string): string => text.replaceAll(/[0-9a-f]{14}_[0-9a-f]{14}/g, "#");
@@ -81,5 +82,22 @@ scenario(
     );
   },
 );
+
+scenario("on a standby, follow learns of a restart and of a deletion", async (scope) => {
+  const cluster = await Cluster.start(scope, { size: 1 });
+  using kv = connect(urlOfNode(cluster.node(1)));
+  const restart = { op: "restartStream", owner: "step", contentType: "text/plain" };
+  await onStream(kv, "reply", restart, { value: "a" });
+  const standby = await startStandby(scope, cluster.node(1));
+  await assertCaughtUp(standby, cluster);
+  const KV_ENDPOINTS = urlOfNode(standby);
+  const child = kvProcessAt(scope, cluster, "stream follow reply --level local", { KV_ENDPOINTS });
+  await until("follow prints a", formationMs, () => child.stdout === "a");
+  await onStream(kv, "reply", restart, { value: "b" });
+  await until("follow prints b", formationMs, () => child.stdout === "ab");
+  await onStream(kv, "reply", { op: "deleteStream" });
+  assert.is((await child.endsWithin(formationMs)).code, 1);
+  assert.match(child.stderr, /has restarted.*\n.*does not exist, was deleted/);
+});
 
 test.run();

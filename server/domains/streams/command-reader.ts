@@ -129,10 +129,10 @@ export async function* liveLines(store: CommandStore, reading: Reading): AsyncGe
 /** Null if the offset belongs to an earlier stream of this name. An offset of the same stream was trimmed or undone. */
 async function unlessRestarted(
   store: CommandStore,
-  { name, after = "", signal }: Reading,
+  { name, after = "", level, signal }: Reading,
   gone: Failure,
 ): Promise<Failure | null> {
-  const found = await sendOperation(store, listStreams, { name }, { signal });
+  const found = await sendOperation(store, listStreams, { name, level }, { signal });
   if (!found.ok) return found;
   const [now, before] = [found.answer.streams[0]?.offset ?? "", after].map(offsetOfText);
   return now && before && now.start !== before.start ? null : gone;
