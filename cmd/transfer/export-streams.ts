@@ -3,18 +3,26 @@
 import { lastOfCursor } from "../../server/api/operations/listing-fields.ts";
 import type { ListedStream } from "../../server/domains/streams/listing.ts";
 import { offsetOfText } from "../../server/state/commands/stream.ts";
+import { endOfOutput } from "../../server/state/streams/stream-owner.ts";
 import { conflict } from "../../server/store/failure.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
 import { StoreRefused } from "./batches.ts";
 import type { ExportPages } from "./export-pages.ts";
 import type { StreamPart, StreamStart } from "./stream-lines.ts";
 
-/** Yields the lines of one page at a time. Throws a `StoreRefused`. */
-export async function* streamParts(pages: ExportPages): AsyncGenerator<StreamPart[]> {
+/** Yields the lines of one page at a time. Without its job, nothing would end an output, so it ends here. Throws a `StoreRefused`. */
+export async function* streamParts(
+  pages: ExportPages,
+  { skipsJobs }: { readonly skipsJobs: boolean },
+): AsyncGenerator<StreamPart[]> {
   let after: string | undefined;
   do {
     const { streams, cursor } = await pages.streamsAfter(after);
-    for (const { name } of streams) yield* partsOf(pages, name);
+    for (const { name, owner, offset, closed } of streams) {
+      const tail = skipsJobs && !closed ? offsetOfText(offset) : null;
+      const end = tail && endOfOutput(owner, tail);
+      if (end !== "delete") yield* partsOf(pages, name, end === "close");
+    }
     after = cursor && lastOfCursor(cursor);
   } while (after !== undefined);
 }
@@ -26,7 +34,11 @@ function startOf(stream: ListedStream, first: string): StreamStart {
 }
 
 /** Without a history, the stream may change between two pages. */
-async function* partsOf(pages: ExportPages, kvStream: string): AsyncGenerator<StreamPart[]> {
+async function* partsOf(
+  pages: ExportPages,
+  kvStream: string,
+  closes: boolean,
+): AsyncGenerator<StreamPart[]> {
   for (let offset: string | undefined; ;) {
     const page = await pages.appendsAfter(kvStream, offsetOfText(offset ?? "") ?? undefined);
     const { stream, appends, more } = page;
@@ -39,7 +51,7 @@ async function* partsOf(pages: ExportPages, kvStream: string): AsyncGenerator<St
     yield [
       ...(offset === undefined ? [startOf(stream, first)] : []),
       ...appends.map((append) => ({ kvStream, ...append })),
-      ...(more ? [] : [{ kvStream, last: stream.offset, closed: stream.closed }]),
+      ...(more ? [] : [{ kvStream, last: stream.offset, closed: closes || stream.closed }]),
     ];
     if (!more) return;
     offset = appends.at(-1)?.offset ?? first;

@@ -146,7 +146,7 @@ async function printExport(
     // The streams come first, so an export that continues after a key has printed them.
     const hasStreams = has("streams") && !skipped.streams && after === undefined;
     for (const pages of hasStreams ? shards : []) {
-      for await (const parts of streamParts(pages)) {
+      for await (const parts of streamParts(pages, { skipsJobs: skipped.jobs })) {
         streams += parts.filter((part) => "first" in part).length;
         await print(parts.map((part) => lines.add(part)).join(""));
       }

@@ -76,6 +76,9 @@ scenario("an output follows its job to another name, and not to another shard", 
   assert.ok(await kv.jobs("z").cancel("j"));
   assert.is(await textAfter(kv, "x/ai/reply"), 404);
   assert.is(await textAfter(kv, "ai/reply"), "[]");
+  assert.equal(await exported(scope, "ai/ --skip-jobs"), []);
+  await kv.stream("ai/reply").append("log");
+  assert.match((await exported(scope, "ai/ --skip-jobs")).join(""), /log.*"closed":true/s);
 });
 
 const offset = (at: number): string =>

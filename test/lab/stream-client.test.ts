@@ -38,8 +38,9 @@ story("text and bytes keep every byte, and other codecs are rejected", async ({ 
 });
 
 story("a stream takes `text` and `bytes` of another copy of the library", async ({ kv }) => {
-  const other = await import(`../../client/values/codec.ts?${"copy"}`);
-  assert.is.not(other.text.decode, text.decode);
+  const path = "../../client/values/codec.ts?copy";
+  const other = await import(path);
+  assert.is.not(other.text, text);
   await kv.stream("lines", other.text).append("a");
   assert.equal(await stored(kv.stream("lines", other.bytes)), [Uint8Array.of(97)]);
 });

@@ -364,7 +364,7 @@ function stateToMove({ stateBytes }: MovingJob, { kind, error, errorDetail }: Jo
 
 /** Jobs in the queue of failed jobs have no limit of tries. */
 function failureOf(
-  { attempt: attempts, isTaken, retryMs, keysIfFailed = [], outputs: _, ...kept }: JobState,
+  { attempt: attempts, isTaken, retryMs, keysIfFailed = [], ...kept }: JobState,
   { queue, priority, clocks }: { queue: string; priority: number; clocks: JobClocks },
 ): Destination {
   const failure = {
@@ -374,7 +374,8 @@ function failureOf(
     priority,
     retryMs,
   };
-  const state = { attempt: 0, ...kept, lostLeases: undefined, parent: undefined, failure };
+  const ended = { lostLeases: undefined, parent: undefined, outputs: undefined };
+  const state = { attempt: 0, ...kept, ...ended, failure };
   // An import writes the state as a key, so it may name any key.
   const keys = keysIfFailed.filter((key) => isOfQueue(queue, key));
   if (keys.length > 0) return { keys, state };

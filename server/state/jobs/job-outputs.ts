@@ -5,8 +5,7 @@
  *   1. A `restart` makes a stream an output. Its job is the one that the operation before it adds, or that a condition names.
  *   2. The state of the job lists the stream, and the owner of the stream begins with the label of the job. An import can write
  *      any state, so only both together count.
- *   3. When the job leaves its queue, each open output is deleted, because it is empty or has half of the output of a step.
- *      If the program has appended to it, which is possible only before a step has it, it is closed instead.
+ *   3. When the job leaves its queue, each open output is deleted or closed (`endOfOutput`).
  */
 
 import type { Index } from "../../raft/entry.ts";
@@ -16,7 +15,7 @@ import { streamOperation, type StreamOperation, type StreamResult } from "../com
 import type { TransactionCondition } from "../commands/transaction.ts";
 import type { RowReader, Rows } from "../rows/rows.ts";
 import { resultOf, runOnStream } from "../streams/stream-operation.ts";
-import { ownerOfJob } from "../streams/stream-owner.ts";
+import { endOfOutput, ownerOfJob } from "../streams/stream-owner.ts";
 import { headKey, headOf, type StreamHead } from "../streams/stream-rows.ts";
 import { jobAt, type Job } from "./job-record.ts";
 import type { Jobs } from "./job-table.ts";
@@ -64,7 +63,7 @@ export function endOutputs(rows: Rows & { readonly jobs: Jobs }, job: Job, revis
   for (const name of job.state.outputs ?? []) {
     const head = kept.includes(name) ? null : openOutput(rows, job, name);
     if (head === null) continue;
-    const closes = head.owner === labelOf(job) && head.tail.at > 0;
+    const closes = endOfOutput(head.owner, head.tail) === "close";
     const ending = { ...streamOperation(name, closes ? "append" : "delete"), closes };
     runOnStream(rows, ending, revision);
   }

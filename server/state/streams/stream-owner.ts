@@ -4,6 +4,7 @@
  */
 
 import { unescape } from "node:querystring";
+import type { Offset } from "../commands/stream.ts";
 
 const form = /^job:([^/]*)(\/[^/]*\/)(.*)$/s;
 
@@ -15,6 +16,15 @@ export const ownerOfJob = (queue: string, id: string): string =>
 
 export const isOwnerOfStep = (owner: string | undefined): boolean =>
   owner !== undefined && (form.exec(owner)?.[3] ?? "") !== "";
+
+/**
+ * What becomes of an open stream without its job. It is deleted if it is empty, or has half of the output of a step. It is closed if
+ * the program has appended to it. Null if its owner is no job.
+ */
+export function endOfOutput(owner: string | undefined, { at }: Offset): "delete" | "close" | null {
+  if (!form.test(owner ?? "")) return null;
+  return isOwnerOfStep(owner) || at === 0 ? "delete" : "close";
+}
 
 /** Whether `owner` may restart a stream of the owner `present`. A job may restart the outputs of its steps. */
 export const mayRestart = (owner: string, present = ""): boolean =>
