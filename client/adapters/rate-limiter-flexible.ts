@@ -30,7 +30,7 @@ const prefix = "rate-limits/";
 
 /**
  * Takes the options of the library's other limiters, without `storeClient`. Every consumption is one atomic
- * request.
+ * request. A counter has a time to live and no date, because a program whose clock is behind would write expired counters.
  */
 export function rateLimiter<Options, Limiter>(
   library: RateLimiterLibrary<Options, Limiter>,

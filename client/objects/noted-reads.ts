@@ -27,7 +27,7 @@ export class NotedReads {
     this.#lacksState = revision === 0;
   }
 
-  /** Whether a method has read a row of an object without a state. */
+  /** Whether a method has read a row of an object without a state. Such rows stay, because an import or `self.also` may have written them. */
   get hasStrayRow(): boolean {
     return this.#lacksState && this.#hasReadRow;
   }

@@ -83,7 +83,10 @@ export const withHttpLimits = (http: Partial<Http1Limits>): Http1Limits => ({
   ...http,
 });
 
-/** The total of all queues in `defaultLimits`. */
+/**
+ * The total of all queues in `defaultLimits`. A container needs more, because large requests leave garbage, and the kernel counts
+ * the buffers of sockets against the container too.
+ */
 export const defaultMemoryBytes = 4 * defaultLimits.pendingWriteBytesMax;
 
 /** A checkpoint blocks the node while it copies its pages, so it must not grow without a bound. */

@@ -6,6 +6,7 @@
  *   2. the store   executes the call, and passes its result on during a turn of the replica
  *   3. `#respond`  follows that turn, so that no request and no exception reaches into it
  *
+ * The promises and objects of the general way are a large part of the work for a small request.
  * The request keeps its usual life cycle (`api/http/request.ts`), with admission, budgets and metrics.
  * `test/node/key-shortcut.test.ts` compares both ways.
  */

@@ -6,7 +6,8 @@
  *   But it is a POSIX lock, which is lost if the program around a node reads or copies that file.
  * - A `flock` on the directory, which survives such a read. It is taken first, so that a rejected process leaves the other lock alone.
  *
- * So after such a read, a process that takes no `flock` can get in. `confirm` tells the node, which must then write nothing more.
+ * On NFS, Linux keeps the `flock` of a directory local, so that lock excludes no other machine.
+ * After such a read, a process that takes no `flock` can get in. `confirm` tells the node, which must then write nothing more.
  */
 
 import { join } from "node:path";

@@ -81,6 +81,7 @@ function slownessOf(own: Pulse, peers: readonly Pulse[], stallMs: number): Sickn
     if (isOvertaken || (isOverdue && standsOut(own.pendingMs, longest))) return "disk_stalled";
   }
   const syncs = writing.map((peer) => Math.max(peer.pendingMs, peer.usualSyncMs ?? 0));
+  // A slow disk also delays timers and messages, so it is tested before the other causes.
   if (standsOut(own.slowSyncMs, syncs)) return "disk_slow";
   return isStarved(own.slowLoopMs, peers) ? "starved" : null;
 }

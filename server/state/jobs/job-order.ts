@@ -10,6 +10,9 @@
  *     BOUND NUMBER COUNT   in an inner node. The child has the tokens from BOUND on. The first bound is ignored
  *
  * Only an empty node is removed. So the worst case is one row for each job.
+ *
+ * An index of SQLite could not count, and would need its own snapshots, checks and prefetches. The cost of the tree: an entry
+ * with one job rewrites a few kilobytes.
  */
 
 import { assert, must } from "../../base/assert.ts";

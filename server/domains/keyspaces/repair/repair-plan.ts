@@ -117,6 +117,7 @@ function clusterObstacle({ shards, leaderId }: RepairSources, id: NodeId): strin
     return `because more than a third of the nodes are down (${nodesPhrase(down)}); ${advice}`;
   }
   if (nodesLeftBehind(reports).includes(id)) return null;
+  // If another node still reaches the node, the network has failed, and the node works.
   const reaching = [...reports].filter(
     ([, { unreachable }]) => unreachable?.includes(id) === false,
   );
@@ -142,6 +143,7 @@ function planReplicas(
 ): { readonly catalog: Catalog; readonly waits: readonly string[] } {
   const { shards: survey } = sources;
   const { topology } = survey;
+  // Without a majority, any remaining copy may lack acknowledged writes.
   const hasOwnMajority = (shard: Shard) => shard.revision > 0 && hasMajority(survey, shard);
   const nodes = topology.nodes.map((node) =>
     unfitness(sources, node) === null ? node : { ...node, spareBytes: 0 },
