@@ -41,8 +41,8 @@ export function indexSelector({ query, signal }: OpenView, folder: string): HTML
   const offer = (indexes: readonly IndexStatus[]): void => {
     for (const index of indexes) {
       const traits = `${index.flat ? " (flat)" : ""}${index.unique ? " (unique)" : ""}`;
-      const name = `${index.prefix} by ${index.fields.join(", ")}${traits}`;
-      field.append(h("option", { selected: isChosen(index, query) }, keyText(name)));
+      const name = `${keyText(index.prefix)} by ${index.fields.map(keyText).join(", ")}${traits}`;
+      field.append(h("option", { selected: isChosen(index, query) }, name));
     }
     field.hidden = indexes.length === 0;
     field.addEventListener("change", () => {
