@@ -135,7 +135,11 @@ async function printExport(
   const skippedJobs = skipped.jobs ? new SkippedJobs() : null;
   /** The pages of the shards that have the last printed key, and the key that is held back. */
   let [ofLast, ofHeld] = [shards[0], shards[0]];
-  let streams = 0;
+  let [streams, endedOutputs] = [0, 0];
+  const ofStreams = {
+    hasQueue: (queue: string) => !skipped.jobs && `${queue}/`.startsWith(prefix),
+    onOutputEnded: () => void endedOutputs++,
+  };
   const summary = (): string => keysAndStreams(lines.count, streams);
   const print = async (text: string): Promise<void> => {
     if (text !== "") onKeys();
@@ -146,7 +150,7 @@ async function printExport(
     // The streams come first, so an export that continues after a key has printed them.
     const hasStreams = has("streams") && !skipped.streams && after === undefined;
     for (const pages of hasStreams ? shards : []) {
-      for await (const parts of streamParts(pages, { skipsJobs: skipped.jobs })) {
+      for await (const parts of streamParts(pages, ofStreams)) {
         streams += parts.filter((part) => "first" in part).length;
         await print(parts.map((part) => lines.add(part)).join(""));
       }
@@ -198,6 +202,11 @@ async function printExport(
   if (isMixed) {
     printStderr(
       "kv: the export is not of one instant, because the nodes run with --history off; its import needs --accept-loss",
+    );
+  }
+  if (endedOutputs > 0) {
+    printStderr(
+      `kv: the export lacks the jobs of ${counted(endedOutputs, "output", "outputs")}; such an output is exported as if its job were cancelled`,
     );
   }
   if (left.length > 0) printStderr(`kv: left out: ${left.join(", ")}; kv backup has all data`);

@@ -300,11 +300,12 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
   const onlyCalls = flags["only-calls"] === true;
   const writer = new PendingCallWriter(jobs ?? new Printer(), onlyCalls);
   const streams =
-    store === null
+    store === null || queues === null
       ? new StreamPrinter()
       : new StreamWriter(store, {
           existing: existingOf(flags),
           holdsDates: flags["hold-dates"] === true,
+          target: queues,
           wallMs: Date.now,
         });
   const add = async (entry: Exported | StreamPart, line: number | null): Promise<void> => {

@@ -41,6 +41,8 @@ const startSchema = v.strictObject({
   expiresInMs: v.optional(countField()),
   keepMs: durationMs,
   owner: v.optional(v.pipe(v.string(), v.check(isOwner))),
+  /** True for an open output, whose job follows in the export. */
+  awaitsJob: v.optional(v.boolean()),
 });
 
 const appendSchema = v.strictObject({

@@ -4,6 +4,8 @@
  *
  * If the name has a stream, an earlier import may have stored it. Two clusters can give different streams the same offsets, so the
  * settings and all kept appends are compared. An equal beginning is continued. Any other stream stays as it is, and is reported.
+ *
+ * An open output is skipped if its job will be skipped (`jobs.ts`), because nothing would end it.
  */
 
 import { Buffer } from "node:buffer";
@@ -17,6 +19,7 @@ import {
 import { areEqualBytes } from "../../server/state/commands/row.ts";
 import { offsetOfText } from "../../server/state/commands/stream.ts";
 import { operationsMax } from "../../server/state/commands/transaction.ts";
+import { jobOfOwner } from "../../server/state/streams/stream-owner.ts";
 import { mediaTypeOf } from "../../server/state/streams/stream-rows.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { conflict } from "../../server/store/failure.ts";
@@ -33,10 +36,12 @@ import {
   type StreamPart,
   type StreamStart,
 } from "./stream-lines.ts";
+import type { TargetQueues } from "./target-queues.ts";
 
 interface StreamWriterOptions {
   readonly existing: Existing;
   readonly holdsDates: boolean;
+  readonly target: Pick<TargetQueues, "knows">;
   readonly wallMs: () => number;
 }
 
@@ -64,7 +69,7 @@ export class StreamWriter {
   readonly #store: Pick<CommandStore, "send">;
   readonly #options: StreamWriterOptions;
   readonly #differingNames: string[] = [];
-  readonly #counts = { expired: 0, skipped: 0 };
+  readonly #counts = { expired: 0, skipped: 0, outputs: 0 };
   /** Null while the lines of a stream are skipped. */
   #current: Current | null = null;
 
@@ -93,25 +98,29 @@ export class StreamWriter {
   }
 
   notes(): string[] {
-    const { expired, skipped } = this.#counts;
+    const { expired, skipped, outputs } = this.#counts;
     const names = listed(this.#differingNames) + (this.differing > listedMax ? ", …" : "");
     return [
       expired &&
         `${counted(expired, "stream is past its date and was", "streams are past their dates and were")} skipped`,
       skipped &&
         `${counted(skipped, "stream exists already, and was", "streams exist already, and were")} not imported`,
+      outputs &&
+        counted(outputs, "output was skipped with its job", "outputs were skipped with their jobs"),
       this.differing &&
         `${counted(this.differing, "stream exists", "streams exist")} with other content: ${names}`,
     ].filter((note) => typeof note === "string");
   }
 
   async #begin(given: StreamStart): Promise<void> {
-    const { holdsDates, wallMs, existing } = this.#options;
+    const { holdsDates, wallMs, existing, target } = this.#options;
     const { expiresInMs } = given;
     const isHeld = holdsDates && given.expiresAtMs !== undefined && expiresInMs !== undefined;
     const start = isHeld ? { ...given, expiresAtMs: wallMs() + expiresInMs } : given;
     this.#current = null;
     if (this.#hasExpired(start)) return void this.#counts.expired++;
+    const job = start.awaitsJob === true ? jobOfOwner(start.owner) : null;
+    if (job !== null && (await target.knows(job))) return void this.#counts.outputs++;
     const { kvStream: stream, first } = start;
     const page = existing === "replace" ? null : await this.#appendsAfter(stream, first);
     const found = page?.stream ?? null;

@@ -1,6 +1,7 @@
 /** The queues of the cluster into which an import stores jobs. */
 
 import type { ShardLayout } from "../../client/wire/shard-key.ts";
+import { idInKeys, stemOf } from "../../server/api/operations/new-jobs.ts";
 import {
   duePrefix,
   failedQueue,
@@ -10,7 +11,7 @@ import {
   receiptPrefix,
 } from "../../server/state/commands/job-rows.ts";
 import { laneOfState } from "../../server/state/jobs/job-groups.ts";
-import { heldIdOf } from "../../server/state/jobs/reused-ids.ts";
+import { heldIdOf, stemOfId } from "../../server/state/jobs/reused-ids.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused } from "./batches.ts";
 import type { Exported } from "./entry.ts";
@@ -39,6 +40,7 @@ export class TargetQueues {
   readonly #store: JobStore;
   readonly #readsReceipts: boolean;
   readonly #knownIds = new Map<string, KnownIds>();
+  readonly #knownStems = new Map<string, ReadonlySet<string>>();
 
   constructor(store: JobStore, { readsReceipts }: { readonly readsReceipts: boolean }) {
     this.#readsReceipts = readsReceipts;
@@ -82,6 +84,15 @@ export class TargetQueues {
     }
     this.#knownIds.set(queue, { taken: ids, imported });
     return { taken: ids, imported };
+  }
+
+  /** Whether `idsOf` has a job that a program calls `id`. Throws a `StoreRefused`. */
+  async knows({ queue, id }: { readonly queue: string; readonly id: string }): Promise<boolean> {
+    const { taken, imported } = await this.idsOf(queue);
+    const stems =
+      this.#knownStems.get(queue) ?? new Set([...taken, ...imported.keys()].map(stemOfId));
+    this.#knownStems.set(queue, stems);
+    return stems.has(idInKeys(id)) || stems.has(stemOf(id));
   }
 
   async #readReceipts(queue: string, imported: Map<string, string[]>): Promise<void> {

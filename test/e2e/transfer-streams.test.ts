@@ -33,7 +33,7 @@ scenario("streams move from shards to shards, and a saved offset continues", asy
   await check(kv.keyspace("to"));
   assert.match(
     await imported(scope, lines, "--keyspace to"),
-    /^0 imported 1 key and 4 streams\nkv: 1 job was skipped/,
+    /^0 imported 1 key and 3 streams\nkv: 1 job was skipped.*\nkv: 1 output was skipped/,
   );
   assert.is(await textAfter(kv.keyspace("to"), "chats/1"), "abc");
   assert.is((await exported(scope, "--keyspace from --skip-streams")).length, 3);
@@ -81,6 +81,52 @@ scenario("an output follows its job to another name, and not to another shard", 
   assert.match((await exported(scope, "ai/ --skip-jobs")).join(""), /log.*"closed":true/s);
 });
 
+scenario("the output of a job that an import skips is skipped too", async (scope) => {
+  using kv = client();
+  for (const [name, id] of Object.entries({ plain: "j", hashed: "a b" })) {
+    const [queue, reply] = [kv.jobs(`${name}/asks`), kv.stream(`${name}/reply`)];
+    await queue.add("", { id, output: reply });
+    const lines = await exported(scope, `${name}/`);
+    await reply.append("answer");
+    const replaced = await imported(scope, lines, "--replace");
+    assert.match(replaced, /^0 imported 0 keys\n[^]*1 output was skipped with its job/, name);
+    assert.is(await textAfter(kv, `${name}/reply`), '["answer"]');
+
+    assert.match(await imported(scope, lines, "--prefix again/"), /^0 .* and 1 stream\n/);
+    assert.ok(await kv.jobs(`again/${name}/asks`).cancel(id));
+    assert.match(await imported(scope, lines, "--prefix again/"), /^0 /);
+    assert.is(await textAfter(kv, `again/${name}/reply`), 404, name);
+    assert.match(await imported(scope, lines, "--prefix again/ --again"), /^0 /);
+    assert.is(await textAfter(kv, `again/${name}/reply`), "[]");
+  }
+  await kv.jobs("reused").add("", { id: "j", idUntil: "ended" });
+  const ofStep = linesOf("reused/reply", "a", { owner: "job:reused/j/step", awaitsJob: true });
+  assert.match(await imported(scope, ofStep), /1 output was skipped/);
+});
+
+scenario("a closed output is imported, although the id of its job is taken", async (scope) => {
+  using kv = client();
+  const reply = kv.stream("done/reply");
+  await kv.jobs("done/asks").add("", { id: "j", output: reply });
+  await reply.append("answer");
+  await reply.close();
+  const lines = await exported(scope, "done/");
+  await reply.delete();
+  assert.match(await imported(scope, lines), /^0 /);
+  assert.is(await textAfter(kv, "done/reply"), '["answer"]');
+});
+
+scenario("an export without the queue has no open output", async (scope) => {
+  using kv = client();
+  const [empty, log] = [kv.stream("pages/empty"), kv.stream("pages/log")];
+  for (const [id, output] of [empty, log].entries()) await kv.jobs("scan").add("", { id, output });
+  await log.append("line");
+  const outcome = await outcomeAt(scope, cluster(), "export pages/");
+  assert.not.match(outcome, "pages/empty");
+  assert.match(outcome, /"pages\/log".*"closed":true/);
+  assert.match(outcome, /kv: the export lacks the jobs of 2 outputs/);
+});
+
 const offset = (at: number): string =>
   ["7", at.toString(16)].map((hex) => hex.padStart(14, "0")).join("_");
 
@@ -88,7 +134,7 @@ const offset = (at: number): string =>
 function linesOf(
   kvStream: string,
   text: string,
-  { first = 0, closed = false, ...settings } = {},
+  { first = 0, closed = false, ...settings }: { first?: number; [field: string]: unknown } = {},
 ): string[] {
   const appends = Array.from(text, (value, at) => ({
     after: offset(first + at),

@@ -14,6 +14,12 @@ const encoded = (text: string): string => encodeURIComponent(text.toWellFormed()
 export const ownerOfJob = (queue: string, id: string): string =>
   `job:${encoded(queue)}/${encoded(id)}/`;
 
+/** Null if the owner is no job. */
+export function jobOfOwner(owner = ""): { readonly queue: string; readonly id: string } | null {
+  const [, queue, id = ""] = form.exec(owner) ?? [];
+  return queue === undefined ? null : { queue: unescape(queue), id: unescape(id.slice(1, -1)) };
+}
+
 export const isOwnerOfStep = (owner: string | undefined): boolean =>
   owner !== undefined && (form.exec(owner)?.[3] ?? "") !== "";
 
