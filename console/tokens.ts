@@ -2,17 +2,8 @@
 
 import { expectToken, ownToken, shortRights, useToken, type OwnToken } from "./access.ts";
 import { askNode, codeOf, RequestError } from "./api.ts";
-import {
-  h,
-  labelled,
-  liveTable,
-  nameCell,
-  refresh,
-  stacked,
-  textField,
-  type LiveRow,
-} from "./dom.ts";
-import { momentText } from "./format.ts";
+import { h, labelled, liveTable, refresh, stacked, textField, type LiveRow } from "./dom.ts";
+import { momentText, visibleText } from "./format.ts";
 import { tell, type OpenView } from "./open-view.ts";
 import { newToken } from "./token-text.ts";
 import { copied } from "./value-panel.ts";
@@ -56,7 +47,7 @@ export function tokensView(view: OpenView): View {
     token.id,
     h("span.name.short", token.name),
     h("code", token.id),
-    nameCell(shortRights(token)),
+    h("span.name", visibleText(shortRights(token))),
     momentText(token.expiresMs),
     token.usedMs ? momentText(token.usedMs) : "",
     () => view.button("Revoke…", `${token.name} ${token.id}`, () => revoke(token, view.signal)),
