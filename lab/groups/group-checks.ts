@@ -83,12 +83,12 @@ export class GroupChecks {
     return this.#groups.get(group)?.checks.newestLeader?.id ?? null;
   }
 
-  /** `catalog` is that of the node, so all that it says is committed. */
-  deletes(
-    group: number,
-    { incarnation, catalog }: { incarnation: string; catalog: Catalog },
-  ): void {
-    for (const shard of catalog.shards) if (shard.isDeleted) this.#deletedGroups.add(shard.group);
+  /** Called with each catalog that a node has applied. A later catalog forgets a deleted shard, perhaps before a standby sees it. */
+  applied({ shards }: Catalog): void {
+    for (const shard of shards) if (shard.isDeleted) this.#deletedGroups.add(shard.group);
+  }
+
+  deletes(group: number, incarnation: string): void {
     claim(
       this.#deletedGroups.has(group) || this.isRetired(group, incarnation),
       () => `replica ${incarnation} of group ${group} is deleted, but the group may need it`,

@@ -92,6 +92,8 @@ export class GroupProcess implements ProcessPart {
     this.shared = new SharedResources(options.limits, clock);
     this.catalog = new CatalogAccess({
       table: new CatalogTable(() => {
+        // The table may lack further rows of the entry, but each row that it has is committed.
+        world.checks.applied(this.catalog.table.current);
         this.replicas.follow();
         this.keyspaces.selfRepair.follow();
       }),
@@ -207,7 +209,7 @@ export class GroupProcess implements ProcessPart {
       const isUnusedSeed =
         directories.provisionalGroups().includes(group) && this.catalog.table.shard(group) === null;
       if (found.kind === "found" && found.clusterId !== null && !isUnusedSeed) {
-        checks.deletes(group, { ...found, catalog: this.catalog.table.current });
+        checks.deletes(group, found.incarnation);
       }
       coverage.add("a replica is deleted");
       remove(group);
