@@ -62,7 +62,9 @@ export class TestNode {
   private constructor(id: number) {
     const members = [1, 2].slice(0, id).map(member);
     const cluster = members.map((each) => `${each.id}=${each.raft}/${each.http}`).join(",");
-    const setup = setupOf({ id, cluster, dataDir: this.dataDir, http: false });
+    // The imitation of macOS lacks the library that flushes a drive.
+    const unsafeDisk = process.platform === "darwin";
+    const setup = setupOf({ id, cluster, dataDir: this.dataDir, http: false, unsafeDisk });
     const config = setup.config();
     this.server = new NodeServer({
       ...setup,
