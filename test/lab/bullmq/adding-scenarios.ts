@@ -145,9 +145,8 @@ export const addingScenarios: readonly Scenario[] = [
     },
     log: {
       bull: "first, nothing, first ends, change 2, nothing",
-      kv: "first, change 1, first ends, nothing, nothing",
-      difference:
-        "The first add during a run counts, not the last. Its job may start before that run ends",
+      kv: "while waiting, nothing, first ends, change 2, nothing",
+      difference: "An `add` before the first run replaces the value too",
     },
   },
 ];
