@@ -377,7 +377,6 @@ export class TypedStore<T> {
     };
   }
 
-  /** Not an overload of `#typed`, because Node.js 22.18 cannot strip the overloads of a private method. */
   #typedIfFound(entry: Entry | undefined): TypedEntry<T> | undefined {
     return entry && this.#typed(entry);
   }

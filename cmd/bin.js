@@ -7,12 +7,11 @@
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
-import * as zlib from "node:zlib";
 
-// Without this function, the program would end with a `SyntaxError` while it loads.
-if (!("crc32" in zlib)) {
-  const advice = "use the newest Node.js 20 or 22, a later version, or Bun";
-  console.error(`kv: Node.js ${process.versions.node} is too old; ${advice}`);
+// On an older Node.js, the program could fail while it loads.
+const { node, bun, deno } = process.versions;
+if ((bun ?? deno) === undefined && Number.parseInt(node, 10) < 26) {
+  console.error(`kv: Node.js ${node} is too old; use Node.js 26 or newer, or Bun`);
   process.exit(1);
 }
 

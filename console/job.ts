@@ -38,9 +38,10 @@ interface SeenJob extends JobSteps {
 async function readJob(queue: string, id: string, signal: AbortSignal): Promise<SeenJob> {
   const job = await jobWithId(queue, id, signal);
   const key = progressPrefix(queue) + (job?.id ?? id);
+  const mayReadProgress = await tabMayRead(key);
   const [steps, progress, status] = await Promise.all([
     stageOf(job) === undefined ? noSteps : stepsOfJob(queue, job?.uniqueId ?? id, signal),
-    (await tabMayRead(key)) ? entryFrom(key, signal) : undefined,
+    mayReadProgress ? entryFrom(key, signal) : undefined,
     job?.state === "due" ? queueStatus(queue, signal) : undefined,
   ]);
   const [readable, isWritable] = [await readableBelow(""), await tabMayWrite(`${queue}/`)];

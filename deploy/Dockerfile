@@ -4,7 +4,7 @@
 ARG BASE=docker.io/library/debian:stable-slim
 
 # A release replaces this stage with its own executable: see scripts/image.ts.
-FROM node:24-slim AS build
+FROM node:26-slim AS build
 WORKDIR /source
 COPY package.json package-lock.json ./
 COPY scripts/ready.js scripts/build-inputs.js scripts/

@@ -1,4 +1,4 @@
-"""A worker and a lock for kv, on the standard library of Python 3.9 or newer. Copy this file into your project.
+"""A worker and a lock for kv, on the standard library of Python 3.15 or newer. Copy this file into your project.
 
 A request goes to one node after the other until it succeeds. Every write has an idempotency key, so its retries
 count once. A thread renews the lease of a job or a lock while your code runs. All durations are in seconds.

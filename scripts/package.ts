@@ -151,23 +151,6 @@ function nodeDeclarations(): ReadonlyMap<string, string> {
   return found;
 }
 
-const withResolvers = `
-function promiseWithResolvers() {
-  const parts = {};
-  parts.promise = new Promise((resolve, reject) => Object.assign(parts, { resolve, reject }));
-  return parts;
-}
-`;
-
-/** Node.js 20 lacks `Promise.withResolvers`. Each file that calls it gets a function instead, so no global changes. */
-function replaceWithResolvers(): void {
-  for (const name of filesBelow("dist").filter((each) => each.endsWith(".js"))) {
-    const text = readFileSync(join("dist", name), "utf8");
-    const replaced = text.replaceAll("Promise.withResolvers(", "promiseWithResolvers(");
-    if (replaced !== text) writeFileSync(join("dist", name), replaced + withResolvers);
-  }
-}
-
 /** Packages are part of the program, except the one that a runtime can do without. */
 function buildProgram(): void {
   run("bun", [
@@ -231,7 +214,6 @@ function build(): void {
   buildClient("import", nodeDeclarations());
   buildClient("require");
   buildProgram();
-  replaceWithResolvers();
   writeFileSync(asidePath, text);
   writeFileSync(manifestPath, json(packedManifest(source)));
 }

@@ -38,7 +38,7 @@ jobs:
     # .ci/run installs packages of Debian. Tests of faults need root, mounts, loop devices and ptrace.
     # Some tests keep their data in /dev/shm, which comes from the host with the loop devices.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init --volume /dev:/dev
     steps:
       - uses: actions/checkout@v5
@@ -69,7 +69,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm test
       - name: The walk through the life of a cluster
         if: ${{ !cancelled() }}
@@ -88,7 +88,7 @@ jobs:
           - soak -- faults --minutes 20
           - soak -- keyspaces --minutes 20
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init --volume /dev:/dev
     steps:
       - uses: actions/checkout@v5

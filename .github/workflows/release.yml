@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init --volume /dev:/dev
     steps:
       - uses: actions/checkout@v5
@@ -48,7 +48,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - name: Install QEMU, for the image for arm64
         run: sudo apt-get update -qq && sudo apt-get install -qq qemu-user-static
       - run: npm run release

@@ -103,9 +103,8 @@ export type IndexSelection<
   : Values extends readonly [infer Next, ...infer Rest]
     ? [Next] extends [ElementField<infer Element>]
       ? IndexSelection<Rest, [...Fixed, Element], [...Fixed, Element]>
-      :
-          | ([Extract<Rest[number], ElementField>] extends [never]
-              ? Equals<Fixed> & Bounds<Next>
-              : never)
-          | IndexSelection<Rest, [...Fixed, Next], Needed>
+      : | ([Extract<Rest[number], ElementField>] extends [never]
+            ? Equals<Fixed> & Bounds<Next>
+            : never)
+        | IndexSelection<Rest, [...Fixed, Next], Needed>
     : VaryingEquals<Fixed, Needed> & Bounds<never>;

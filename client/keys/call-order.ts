@@ -109,8 +109,7 @@ export class CallOrder {
       const layout = layoutOf?.() ?? null;
       if (layout === null || typeof claim?.keys !== "string") return others;
       const shard = shardOfKey(claim.keys, layout);
-      // Node.js 20 warns of more than ten listeners of one signal.
-      return (byShard[shard] ??= new WaitingCalls(timeoutMs, AbortSignal.any([closing])));
+      return (byShard[shard] ??= new WaitingCalls(timeoutMs, closing));
     };
   }
 

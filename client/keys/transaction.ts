@@ -173,9 +173,8 @@ export interface TransactionResult<N extends Names = KeyNames, E = Entry> {
 /** `succeeded` tells which operations the results belong to. */
 type Committed<Then extends Names, Else extends Names, Conditional, E> = Conditional extends false
   ? TransactionResult<Then, E>
-  :
-      | (TransactionResult<Then, E> & { readonly succeeded: true })
-      | (TransactionResult<Else, E> & { readonly succeeded: false });
+  : | (TransactionResult<Then, E> & { readonly succeeded: true })
+    | (TransactionResult<Else, E> & { readonly succeeded: false });
 
 /** The form in which a transaction shows keys and values. */
 export interface TransactionView<V, E> {

@@ -1,12 +1,12 @@
 /** The tags and numbers that the reader and the writer of V8's format share. */
 
-/** The version that is written. Node.js 24 reads no newer one. */
+/** The version that is written. Every runtime reads it. */
 export const v8Version = 15;
 /** The version that Deno 2.9 stores. It differs only for buffers of 4 GiB and more. */
 export const v8VersionMax = 16;
 export const versionTag = 0xff;
 
-/** The classes of views on a buffer, by their tags. They are named, because Node.js 20 has no `Float16Array`. */
+/** The classes of views on a buffer, by their tags. They are named, because browsers of 2024 have no `Float16Array`. */
 export const viewsByTag: Readonly<Record<string, string>> = {
   b: "Int8Array",
   B: "Uint8Array",

@@ -1,4 +1,4 @@
-/** Lets many callbacks share one listener of a signal, because Node.js 20 warns of more than ten listeners. */
+/** Lets many callbacks share one listener of a signal, because a signal searches all its listeners to add or remove one. */
 
 interface SharedListener {
   readonly callbacks: Set<() => void>;

@@ -32,7 +32,7 @@ export function currentContext(): CallContext {
   return Resource ? new Resource("kv.call") : noContext;
 }
 
-/** Runs `work` in a copy of the context. On Node.js 22, `enterWith` would otherwise change the context for later runs. */
+/** Runs `work` in a copy of the context. Otherwise, `enterWith` could change the context for later runs. */
 export const runIn = <T>(context: CallContext, work: () => T): T =>
   context.runInAsyncScope(currentContext).runInAsyncScope(work);
 

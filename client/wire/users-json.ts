@@ -1,7 +1,7 @@
 /**
  * Reads and writes the JSON of users, so that names and digits are the same on every runtime.
  *
- * Node.js 20 lacks `JSON.rawJSON`. So a number that JavaScript would round passes through `JSON.parse` and `JSON.stringify`
+ * Some browsers lack `JSON.rawJSON`. So a number that JavaScript would round passes through `JSON.parse` and `JSON.stringify`
  * as a string that begins with a nonce.
  */
 

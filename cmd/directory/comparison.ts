@@ -4,7 +4,6 @@ import { adviceToStartEmpty } from "../../node/directory/directory-errors.ts";
 import { digestAt } from "../../storage/directory/digest-at.ts";
 import type { CheckedState, GroupCheckOptions } from "../../storage/directory/group-check.ts";
 import { NoRoomForCopy } from "../../storage/directory/state-copy.ts";
-import { groupedBy } from "../../server/state/commands/grouped.ts";
 
 /** Group 0 of a node, or one of its other replicas, whose files are undamaged. */
 export interface ComparedNode {
@@ -20,7 +19,7 @@ export interface Comparison {
 }
 
 export function compareNodes(nodes: readonly ComparedNode[]): Comparison {
-  const groups = groupedBy(nodes, ({ clusterId, group }) => `${clusterId} ${group.group}`);
+  const groups = Map.groupBy(nodes, ({ clusterId, group }) => `${clusterId} ${group.group}`);
   const compared = [...groups.values()].map(compareGroup);
   return {
     lines: compared.flatMap(({ lines }) => lines),

@@ -4,7 +4,6 @@
  */
 
 import { machineOf } from "../../server/socket/address.ts";
-import { groupedBy } from "../../server/state/commands/grouped.ts";
 import {
   costOf,
   historyWarning,
@@ -69,8 +68,8 @@ export function roomVerdict(places: SplitPlaces): RoomVerdict {
 function shardCountMax(id: number, { children, copies, holders, shown }: SplitPlaces): number {
   if (!holders.some((each) => each.id === id)) return 0;
   const groupings = [
-    groupedBy(holders, ({ zone }) => zone),
-    groupedBy(holders, (each) => machineOf(nodeIn(shown, each.id)?.http ?? "")),
+    Map.groupBy(holders, ({ zone }) => zone),
+    Map.groupBy(holders, (each) => machineOf(nodeIn(shown, each.id)?.http ?? "")),
   ];
   const shares = groupings.map((groups) => {
     const own = [...groups.values()].find((nodes) => nodes.some((each) => each.id === id)) ?? [];

@@ -40,13 +40,9 @@ export function oldRuntimeWarning(versions: NodeJS.Dict<string> = process.versio
 const rankOf = (text: string): number =>
   text.split(".", 3).reduce((rank, part) => 1_000 * rank + Number.parseInt(part, 10), 0);
 
-/** Throws a `StartError` if the runtime is too old for a node. `storage/sqlite/open.ts` checks for SQLite. */
-export function requireRuntime(
-  runtime: { readonly version: string; readonly getBuiltinModule?: unknown } = process,
-): void {
-  if (runtime.getBuiltinModule !== undefined) return;
-  throw new StartError(
-    oldRuntimeWarning() ??
-      `Node.js ${runtime.version.slice(1)} is too old to run a node; use the newest Node.js 20 or 22, a later version, or Bun`,
-  );
+/** Throws a `StartError` on an old Node.js, whose SQLite and checksums can damage data. */
+export function requireRuntime(versions: NodeJS.Dict<string> = process.versions): void {
+  const { node = "", bun, deno } = versions;
+  if ((bun ?? deno) !== undefined || rankOf(node) >= rankOf("26.0.0")) return;
+  throw new StartError(`Node.js ${node} is too old to run a node; use Node.js 26 or newer, or Bun`);
 }

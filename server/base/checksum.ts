@@ -8,7 +8,7 @@
 
 import { crc32 } from "node:zlib";
 
-/** On Node.js 20 and 22, `crc32` returns 0 for an empty array without memory, whatever the checksum before was. */
+/** For an empty array without memory, zlib returns 0, whatever the checksum before was. Not every runtime corrects that. */
 export const crc32After = (bytes: Uint8Array, before: number): number =>
   bytes.byteLength === 0 ? before >>> 0 : crc32(bytes, before >>> 0);
 

@@ -2,7 +2,7 @@
 
 import type { MeasuredSpace } from "../../server/ports.ts";
 
-/** The numbers of `ENOSPC` and `EDQUOT`. Node.js 20 and Deno have no name for `EDQUOT`. */
+/** The numbers of `ENOSPC` and `EDQUOT`. Deno has no name for `EDQUOT`. */
 const numbers: Readonly<Record<string, readonly number[]>> = { linux: [28, 122], darwin: [28, 69] };
 
 /** Whether the system had no room. `isFullDisk` also tells whether the node may continue. */

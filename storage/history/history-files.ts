@@ -26,7 +26,6 @@
 
 import { assert } from "../../server/base/assert.ts";
 import { index, type Index } from "../../server/raft/entry.ts";
-import { groupedBy } from "../../server/state/commands/grouped.ts";
 import type { Row, RowRevisions } from "../../server/state/commands/row.ts";
 import {
   HistoryUnreadable,
@@ -184,7 +183,7 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
   }
 
   get partBytes(): number {
-    const generations = groupedBy(this.#segments, ({ generation }) => generation);
+    const generations = Map.groupBy(this.#segments, ({ generation }) => generation);
     return Math.max(0, ...[...generations.values()].map(bytesOf));
   }
 

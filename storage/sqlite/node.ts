@@ -1,17 +1,16 @@
 /** SQLite driver for Node.js without the package `better-sqlite3`, with the built-in module `node:sqlite`. */
 
-import type { DatabaseSync } from "node:sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { isError } from "../../client/wire/realms.ts";
 import { driverOf } from "./native.ts";
-import { hasFaults, repaired } from "./node-22.ts";
 import { asSqliteError, checkRow, SqliteError, type SqliteDriver } from "./port.ts";
 
-/** The caller passes the class, because older versions of Node.js do not have the module. */
-export function nodeDriver(Class: typeof DatabaseSync): SqliteDriver {
-  const isFaulty = hasFaults(Class);
-  const open = (path: string) => (isFaulty ? repaired(new Class(path)) : new Class(path));
-  return driverOf({ name: "node:sqlite", open, failure, row: checkRow });
-}
+export const nodeDriver: SqliteDriver = driverOf({
+  name: "node:sqlite",
+  open: (path) => new DatabaseSync(path),
+  failure,
+  row: checkRow,
+});
 
 /** Names of the primary result codes, by their number: https://www.sqlite.org/rescode.html */
 const primaryNames: readonly string[] = [

@@ -4,14 +4,12 @@
  *
  * If kv is installed as a package, `better-sqlite3` may be missing or fail to load. Then Node.js uses its own module
  * `node:sqlite`. Deno's version of that module does not report SQLite's result codes, so it cannot be used.
- * Node.js 20 has no such module, and needs version 12 of the package.
  *
  * On macOS, `bun:sqlite` is Apple's library: it is old, rejects hard links, and does not flush the drive. So the executable and
  * a clone use the binary of `better-sqlite3` there. A user's own Bun program keeps Apple's library.
  */
 
 import { existsSync } from "node:fs";
-import { createRequire } from "node:module";
 import type BetterDatabase from "better-sqlite3";
 import { isError } from "../../client/wire/realms.ts";
 import type { SqliteDriver } from "./port.ts";
@@ -78,11 +76,10 @@ const importUnbundled = (name: string): Promise<unknown> => import(name);
 async function loadBetter(): Promise<SqliteDriver | null> {
   try {
     const { default: Database } = (await importUnbundled("better-sqlite3")) as BetterModule;
-    requireNodeApi();
     return (await import("./better.ts")).betterDriver(Database);
   } catch (error) {
     if (isMissing(error)) return null;
-    if (error instanceof SqliteMissing || !isError(error)) throw error;
+    if (!isError(error)) throw error;
     const reason = error.message
       .replaceAll(/\s+/g, " ")
       .replace(/ (?:Tried:|Require stack:|Please try).*/, "");
@@ -102,17 +99,6 @@ async function replaceBetter(problem: string, cause: Error): Promise<SqliteDrive
   return driver;
 }
 
-/** From version 13 on, the package needs Node-API 10 (Node.js 22.14). With an older one, it crashes the process. */
-function requireNodeApi(): void {
-  if ("Deno" in globalThis || Number(process.versions["napi"]) >= 10) return;
-  const manifest: unknown = createRequire(import.meta.url)("better-sqlite3/package.json");
-  const { version } = manifest as { readonly version: string };
-  if (Number.parseInt(version, 10) < 13) return;
-  throw new SqliteMissing(
-    `better-sqlite3 ${version} does not run on Node.js ${process.versions.node}; run \`${installBetter}\`, or use Node.js 22.14 or newer`,
-  );
-}
-
 /** The driver that needs no package. */
 export async function builtIn(): Promise<SqliteDriver> {
   if ("Deno" in globalThis) {
@@ -120,23 +106,12 @@ export async function builtIn(): Promise<SqliteDriver> {
       "on Deno a node needs the package better-sqlite3: deno add npm:better-sqlite3",
     );
   }
-  try {
-    const [{ DatabaseSync }, { nodeDriver }] = await Promise.all([
-      import("node:sqlite"),
-      import("./node.ts"),
-    ]);
-    return nodeDriver(DatabaseSync);
-  } catch (error) {
-    if (!isMissing(error)) throw error;
-    throw new SqliteMissing(
-      `Node.js ${process.versions.node} has no SQLite; run \`${installBetter}\`, or use Node.js 22.13 or newer, or Bun`,
-    );
-  }
+  return (await import("./node.ts")).nodeDriver;
 }
 
 /** Jest has its own loader, whose code lacks `ERR_`. A missing file inside the package has that code too. */
 function isMissing(error: unknown): boolean {
   const { code = "", message = "" } = (error ?? {}) as Partial<NodeJS.ErrnoException>;
   if (code === "MODULE_NOT_FOUND") return message.includes("module 'better-sqlite3'");
-  return /^ERR_(?:MODULE_NOT_FOUND|UNKNOWN_BUILTIN_MODULE)$/.test(code);
+  return code === "ERR_MODULE_NOT_FOUND";
 }

@@ -1,4 +1,4 @@
-/** Node.js 20 warns if one signal has more than ten listeners. */
+/** Many waits on one signal share one listener. */
 
 import { getEventListeners } from "node:events";
 import { test } from "uvu";

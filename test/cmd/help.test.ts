@@ -28,9 +28,11 @@ test("the help lists each command once under a heading, with put and get first",
 
 test("a runtime that is too old for a node says which one is not", () => {
   assert.throws(
-    () => requireRuntime({ version: "v20.15.1" }),
-    /^Node\.js 20\.15\.1 is too old .* newest Node\.js 20/,
+    () => requireRuntime({ node: "24.20.0" }),
+    /^Node\.js 24\.20\.0 is too old .* Node\.js 26 or newer/,
   );
+  requireRuntime({ node: "26.0.0" });
+  requireRuntime({ node: "24.3.0", bun: "1.4.0" });
   requireRuntime();
 });
 

@@ -9,22 +9,14 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Cluster, formationMs } from "./cluster.ts";
 import { root } from "./executable.ts";
-import { mustRun, nodePackage, packedArchive, projectWith } from "./package.ts";
+import { packedArchive, projectWith } from "./package.ts";
 import { freePorts } from "./ports.ts";
 import { scopedTest, type Scope } from "./scope.ts";
 import { until } from "./wait.ts";
 
 const packages = [
-  ...["express@5.3.0", "pino@10.4.0", `${nodePackage}@22.24.0`],
+  ...["express@5.3.0", "pino@10.4.0"],
   ...["@opentelemetry/api@1.10.0", "@opentelemetry/context-async-hooks@3.1.2"],
-];
-
-/** Node.js 22 differs from 24 in its SQLite, its checksums and its contexts. */
-const onNode22 = [
-  "sqlite/conformance",
-  "sqlite/key-value-store",
-  "process/healthy-methods",
-  "process/ended-methods",
 ];
 
 const program = `
@@ -134,15 +126,12 @@ async function shop(scope: Scope, command: readonly string[]): Promise<void> {
   await Promise.all(cluster.nodes.map((node) => node.kill()));
 }
 
-scopedTest("the application is right on Node.js 22 and 24, Bun and Deno", async (scope) => {
+scopedTest("the application is right on Node.js, Bun and Deno", async (scope) => {
   const archive = await packedArchive(scope);
   const project = await projectWith(scope, ["npm", "install", archive, ...packages]);
   const file = join(project, "shop.js");
   writeFileSync(file, program);
   const tool = (name: string): string => join(root, "node_modules/.bin", name);
-  const older = join(project, "node_modules", nodePackage, "bin/node");
-  for (const name of onNode22) await mustRun(scope, root, [older, `test/runtime/${name}.test.ts`]);
-  await shop(scope, [older, file]);
   await shop(scope, [tool("node"), file]);
   await shop(scope, [tool("bun"), file]);
   const sqlite = "node_modules/better-sqlite3";

@@ -15,11 +15,6 @@ test("the manual has programs that say what they print", () => {
     assert.ok(prints.length > 0, `program ${name}`);
 });
 
-test("the manual shows a lock without syntax that Node 22 does not have", () => {
-  const locking = programs.filter(({ code }) => code.includes("kv.lock("));
-  assert.ok(locking.some(({ code }) => !/\busing\b/.test(code)));
-});
-
 scenario("the manual's programs print on bun what they say", async (scope) => {
   const { nodes } = await Cluster.start(scope);
   await assertPrograms(scope, programs, { runtime: "bun", nodes });

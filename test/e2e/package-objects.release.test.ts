@@ -17,7 +17,7 @@ import { until } from "./wait.ts";
 
 type Cart = Kind<object, { add(self: never, article: string, cents: number): number }>;
 
-const tools = ["esbuild@0.28.2", "vite@8.3.8", "valibot@1.6.0", "zod@4.6.7", "@types/node@24.19.2"];
+const tools = ["esbuild@0.28.2", "vite@8.4.6", "valibot@1.6.0", "zod@4.7.4", "@types/node@26.6.13"];
 
 /** The cart of `examples/shop.ts`, with more methods. */
 const definition = `

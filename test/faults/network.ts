@@ -87,7 +87,7 @@ export class ProxyNetwork {
     const name = new DialerName();
     const there = new Pipe({ source: dialer, sink: target });
     const back = new Pipe({ source: target, sink: dialer });
-    dialer.on("data", (chunk) => {
+    dialer.on("data", (chunk: Buffer) => {
       if (connection.from === null) {
         connection.from = name.read(chunk);
         if (connection.from !== null) {
@@ -98,7 +98,7 @@ export class ProxyNetwork {
       }
       there.add(chunk);
     });
-    target.on("data", (chunk) => back.add(chunk));
+    target.on("data", (chunk: Buffer) => back.add(chunk));
     for (const socket of [dialer, target]) {
       socket.setNoDelay(true);
       // A reset is as good an end as a close, which follows.

@@ -70,7 +70,7 @@ test("a state file that another program removed is named, with what to do", () =
 });
 
 test("a runtime without SQLite is one line that says what to install", () => {
-  const error = new SqliteMissing("Node.js 20.1.0 has no SQLite: use Bun");
+  const error = new SqliteMissing("on Deno a node needs the package better-sqlite3");
   assert.equal(fatalMessage(error), { line: `kv: ${error.message}`, code: 1 });
 });
 

@@ -67,11 +67,6 @@ const bans: readonly Ban[] = [
   },
   { what: "exports a default", pattern: /\bexport\s+default\b|\bas\s+default\b/g, where: /./ },
   {
-    what: "is not in Node.js 20",
-    pattern: /\b(?:Map|Object)\s*\.\s*groupBy\b/g,
-    where: /^(?:client|cmd|lab|node|repl|server|storage)\//,
-  },
-  {
     what: "is not erasable",
     pattern: /\benum\s+[\w$]+\s*\{|\b(?:namespace|module)\s+[\w$.]+\s*\{/g,
     where: /./,

@@ -79,7 +79,10 @@ export class Http2Connection implements SocketEvents, HttpConnection {
       // Deno reports streams after the end of their connection, and may never report their own end.
       if (this.#isClosed) return void stream.on("error", () => {});
       try {
-        this.#begin(stream, { hasBody: (flags & endStreamFlag) === 0, fields });
+        this.#begin(stream as ServerHttp2Stream, {
+          hasBody: (flags & endStreamFlag) === 0,
+          fields,
+        });
       } catch (error) {
         this.#services.failed(error);
         stream.on("error", () => {});

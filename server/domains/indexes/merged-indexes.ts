@@ -12,7 +12,6 @@ import { mergedPage } from "../../api/shards/merged-page.ts";
 import { must } from "../../base/assert.ts";
 import { defaultLimits } from "../../limits.ts";
 import { definitionOf } from "../../state/commands/field-index.ts";
-import { groupedBy } from "../../state/commands/grouped.ts";
 import { compareKeys } from "../../state/commands/key-range.ts";
 import { rowOfJson, type JsonRow } from "../../store/format/json-row.ts";
 import type { IndexQuery, IndexStatus } from "../../store/indexes.ts";
@@ -21,7 +20,7 @@ import { compareDefinitions } from "./replica-indexes.ts";
 
 /** `all` has the statuses of all shards. The result has one status for each definition. */
 export function mergedStatuses(all: readonly IndexStatus[], layout: ShardLayout): IndexStatus[] {
-  const groups = groupedBy(all, (status) => JSON.stringify(definitionOf(status)));
+  const groups = Map.groupBy(all, (status) => JSON.stringify(definitionOf(status)));
   return [...groups.values()].map((parts) => mergedStatus(parts, layout)).sort(compareDefinitions);
 }
 

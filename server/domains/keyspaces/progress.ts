@@ -7,7 +7,6 @@ import type { CommandStore } from "../../store/command-store.ts";
 import { httpStatusOf, type Failure } from "../../store/failure.ts";
 import { pendingMovesJson, type PendingLeader, type PendingMove } from "../../store/keyspaces.ts";
 import { keyspacesPhrase } from "./placement/phrases.ts";
-import { groupedBy } from "../../state/commands/grouped.ts";
 import { untilAborted } from "../../base/delay.ts";
 
 export const listMoves = operation({
@@ -79,7 +78,7 @@ const unfinished = (reason: string): Failure => ({
 
 /** Null if one of the moves can go on. */
 function obstacleOfAll(moves: readonly PendingMove[]): string | null {
-  const byObstacle = groupedBy(moves, ({ obstacle }) => obstacle);
+  const byObstacle = Map.groupBy(moves, ({ obstacle }) => obstacle);
   if (byObstacle.has(null)) return null;
   const parts = [...byObstacle].map(([obstacle, own]) => {
     return `${keyspacesPhrase(own.map(({ keyspace }) => keyspace))} must wait, because ${obstacle}`;

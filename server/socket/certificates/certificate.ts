@@ -100,7 +100,7 @@ export function createCertificate(options: CertificateOptions): KeyPair {
   const certificate = sequence(signed, algorithm.id, bits(sign(algorithm.hash, signed, signer)));
   return {
     certificate: pemOf(certificate),
-    key: privateKey.export({ type: "pkcs8", format: "pem" }).toString(),
+    key: privateKey.export({ type: "pkcs8", format: "pem" }),
   };
 }
 

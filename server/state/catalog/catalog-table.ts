@@ -11,7 +11,6 @@ import type { RowChanged } from "../port/changes.ts";
 import type { StateMachine } from "../port/port.ts";
 import { catalogPrefix, type CatalogWrite } from "./catalog-command.ts";
 import { emptyCatalog, evictedNodes, type Catalog, type Keyspace, type Shard } from "./catalog.ts";
-import { groupedBy } from "../commands/grouped.ts";
 
 /** A keyspace that is not deleted, with its shards in their order. */
 export interface FoundKeyspace {
@@ -182,7 +181,7 @@ const rowsOf = ({ head, keyspaces, shards, nodes }: Catalog): ReadonlyMap<string
 
 function viewsOf(catalog: Catalog): Views {
   const byName = new Map<string, FoundKeyspace>();
-  const byKeyspace = groupedBy(catalog.shards, ({ keyspace }) => keyspace);
+  const byKeyspace = Map.groupBy(catalog.shards, ({ keyspace }) => keyspace);
   for (const keyspace of catalog.keyspaces) {
     const shards = (byKeyspace.get(keyspace.id) ?? []).filter(({ isDeleted }) => !isDeleted);
     shards.sort((a, b) => a.number - b.number);

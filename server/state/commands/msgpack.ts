@@ -130,7 +130,9 @@ export class Writer {
   /** An int 64 from 0 to 2^53 − 1. A `bigint` takes several times as long. */
   count(value: number): this {
     assert(Number.isSafeInteger(value) && value >= 0, "a count is a safe integer");
-    return this.byte(0xd3).#uint32(Math.floor(value / 2 ** 32)).#uint32(value);
+    return this.byte(0xd3)
+      .#uint32(Math.floor(value / 2 ** 32))
+      .#uint32(value);
   }
 
   countOrNil(value: number | null): this {

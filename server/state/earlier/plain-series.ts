@@ -1,6 +1,5 @@
 /** Series before the feature `series-blocks` (0.3). No value is pending: a command merges its values at once, into plain pages. */
 
-import { groupedBy } from "../commands/grouped.ts";
 import { placesOf, type PageWriter } from "../series/bucket-page.ts";
 import { numberedValue } from "../series/open-buckets.ts";
 import { SeriesMerge } from "../series/series-merge.ts";
@@ -17,7 +16,7 @@ export const runPlainSeriesCommand: typeof runSeriesCommand = (rows, command, en
   if (command.op === "delete") return deleteMerged(rows, command, revision).result;
   const { values, nowMs } = command;
   const merge = new SeriesMerge(rows, { revision, nowMs: Math.min(nowMs, timeMs), pageWith });
-  for (const [name, own] of groupedBy(values, (value) => value.name)) {
+  for (const [name, own] of Map.groupBy(values, (value) => value.name)) {
     const numbered = own.map((value) => numberedValue(value, nowMs));
     merge.add(name, numbered);
   }

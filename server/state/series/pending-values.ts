@@ -25,7 +25,6 @@
 import type { KeyRange } from "../commands/key-range.ts";
 import type { Index } from "../../raft/entry.ts";
 import type { Rows } from "../rows/rows.ts";
-import { groupedBy } from "../commands/grouped.ts";
 import { packName, unpackName, type PackedName } from "./packed.ts";
 import type { SeriesMerge } from "./series-merge.ts";
 import {
@@ -151,7 +150,7 @@ export class PendingValues {
 
   #emptyLeaf(leaf: TreePart, merge: SeriesMerge): TreePart[] {
     const { leafSeriesMax, mergedRowsMax } = this.#limits;
-    const series = [...groupedBy(runsOfPart(this.#rows, leaf), nameOfRun)];
+    const series = [...Map.groupBy(runsOfPart(this.#rows, leaf), nameOfRun)];
     const empty = this.#cleared(leaf);
     if (series.length > leafSeriesMax) {
       series.sort(([a], [b]) => (a < b ? -1 : 1));

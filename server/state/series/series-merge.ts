@@ -3,7 +3,6 @@
 import type { Index } from "../../raft/entry.ts";
 import { firstKeysIn, type Rows } from "../rows/rows.ts";
 import { pageOfBucket, type PageWriter } from "./bucket-page.ts";
-import { groupedBy } from "../commands/grouped.ts";
 import { OpenBuckets } from "./open-buckets.ts";
 import type { NumberedValue } from "./packed.ts";
 import { keptLevelsIn, levels, levelsKey } from "./series-levels.ts";
@@ -40,7 +39,7 @@ export class SeriesMerge {
     rows.put({ key: seriesKey(name), value: open.bytes, contentType: null }, revision);
     let count = 1;
     for (const [level, buckets] of closed.entries()) {
-      for (const [page, added] of groupedBy(buckets, pageOfBucket)) {
+      for (const [page, added] of Map.groupBy(buckets, pageOfBucket)) {
         if (page < this.#firstKept(level)) continue;
         const key = pageKey(name, level, page);
         const before = rows.get(key);

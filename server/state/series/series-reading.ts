@@ -11,7 +11,6 @@ import type {
 import type { RowReader } from "../rows/rows.ts";
 import { bucketsInPage, pageOfBucket, type PageBucket } from "./bucket-page.ts";
 import { bucketWith } from "./buckets.ts";
-import { groupedBy } from "../commands/grouped.ts";
 import { OpenBuckets } from "./open-buckets.ts";
 import { pendingValuesOf } from "./pending-reading.ts";
 import { levels, type Level } from "./series-levels.ts";
@@ -47,7 +46,7 @@ export function lookUpSeries(reader: RowReader, query: SeriesQuery): SeriesPoint
 /** The buckets that these pages of one level would have after a merge of `added`, in the order of time. */
 function closedBuckets(rows: Iterable<Row>, added: readonly PageBucket[]): PageBucket[] {
   const stored = new Map(Array.from(rows, (row) => [pageOfKey(row.key), row]));
-  const pending = groupedBy(added, pageOfBucket);
+  const pending = Map.groupBy(added, pageOfBucket);
   const pages = [...new Set([...stored.keys(), ...pending.keys()])].sort((a, b) => a - b);
   return pages.flatMap((page) =>
     bucketsInPage(stored.get(page) ?? null, pending.get(page) ?? []).map(({ number, bucket }) => ({

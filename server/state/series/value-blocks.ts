@@ -8,7 +8,6 @@
  */
 
 import type { SeriesValue } from "../commands/series.ts";
-import { groupedBy } from "../commands/grouped.ts";
 import { numberedValue } from "./open-buckets.ts";
 import {
   packedNameAt,
@@ -99,7 +98,7 @@ export const isRunBetween = (run: ValueRun, start: PackedName, end: PackedName):
 /** Joins the runs of each series, so that its name is stored once. */
 export function joinRuns(runs: readonly ValueRun[]): ValueRun[] {
   const block = PackedWriter.pack((writer) => {
-    for (const [name, own] of groupedBy(runs, nameOfRun)) {
+    for (const [name, own] of Map.groupBy(runs, nameOfRun)) {
       while (own.length > 0) {
         let [taken, length] = [0, 0];
         for (; taken < own.length && length < blockBytesMax; taken++) {

@@ -1,7 +1,7 @@
 /** Installs the runtimes and the SQLite of a setting. */
 
 import { existsSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import * as assert from "uvu/assert";
 import manifest from "../../../package.json" with { type: "json" };
 import { buildExecutable } from "../../../scripts/executable.ts";
@@ -44,24 +44,8 @@ export async function installedOn(
   const packages = better === undefined ? [archive] : [archive, `better-sqlite3@${better}`];
   const project = await projectWith(scope, ["npm", "install", "--ignore-scripts", ...packages]);
   assert.is(existsSync(join(project, "node_modules/better-sqlite3")), better !== undefined);
-  if (better?.startsWith("12.")) {
-    const prefix = dirname(dirname(runtime[0]));
-    await mustRun(scope, project, [
-      "env",
-      ...compilingFor(prefix),
-      "npm",
-      "rebuild",
-      "better-sqlite3",
-    ]);
-  }
   return [...runtime, join(project, "node_modules/kv/cmd/bin.js")];
 }
-
-/** Variables for the install script of better-sqlite3 12. Nothing is downloaded, and without optimization the compiler is much faster. */
-export const compilingFor = (nodePrefix: string): string[] => [
-  ...["npm_config_build_from_source=true", `npm_config_nodedir=${nodePrefix}`],
-  ...["CFLAGS=-O0", "CXXFLAGS=-O0", "JOBS=2"],
-];
 
 /** Builds the executable for another platform, and returns its path. */
 export async function builtFor(scope: Scope, name: string): Promise<string> {

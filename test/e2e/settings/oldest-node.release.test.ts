@@ -1,4 +1,4 @@
-/** The package on the first Node.js that has its own SQLite. */
+/** The package on the oldest supported Node.js. */
 
 import { test } from "uvu";
 import { packedArchive } from "../package.ts";

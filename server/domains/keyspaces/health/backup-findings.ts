@@ -5,7 +5,6 @@
 
 import type { NodeId } from "../../../raft/entry.ts";
 import type { ReplicasReport } from "../../../replica/shards/replica-report.ts";
-import { groupedBy } from "../../../state/commands/grouped.ts";
 import type { Finding } from "./findings.ts";
 import { nodesPhrase } from "../placement/phrases.ts";
 import { upkeepWarning } from "./upkeep-findings.ts";
@@ -20,7 +19,7 @@ export function backupFindings(reports: ReadonlyMap<NodeId, ReplicasReport>): Fi
       .filter(({ conditions = [], isCaughtUp }) => isCaughtUp && !conditions.includes("disk_low"))
       .map(({ group, bytes }) => ({ node, group, bytes }));
   });
-  const shards = [...groupedBy(copies, ({ group }) => group).values()].sort(
+  const shards = [...Map.groupBy(copies, ({ group }) => group).values()].sort(
     (a, b) => a.length - b.length || (b[0]?.bytes ?? 0) - (a[0]?.bytes ?? 0),
   );
   const cramped = new Set<NodeId>();

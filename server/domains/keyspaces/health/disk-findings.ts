@@ -1,6 +1,5 @@
 /** One full disk causes several findings for each shard. The metrics have them all, but the sentences name the disk once. */
 
-import { groupedBy } from "../../../state/commands/grouped.ts";
 import type { Finding } from "./findings.ts";
 import { nodesPhrase } from "../placement/phrases.ts";
 
@@ -27,7 +26,7 @@ export function withSharedDiskTexts(findings: readonly Finding[]): Finding[] {
     isAboutDisk(finding) && !rejecting.has(finding.place?.shard)
       ? lowVoters.find(({ nodes }) => finding.nodes.every((id) => nodes.includes(id)))
       : undefined;
-  return [...groupedBy(findings, (each) => reasonOf(each) ?? each)].flatMap(([reason, same]) => {
+  return [...Map.groupBy(findings, (each) => reasonOf(each) ?? each)].flatMap(([reason, same]) => {
     if (same.length === 1) return same;
     const behind = same.flatMap(({ isLeftBehind, nodes }) => (isLeftBehind ? nodes : []));
     const lag = `; a replica on ${nodesPhrase(behind)} has not caught up, because its disk had no room`;

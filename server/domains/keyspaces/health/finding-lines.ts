@@ -1,6 +1,5 @@
 /** Findings as sentences. Keyspaces with the same finding share a line, and so do shards of one keyspace. */
 
-import { groupedBy } from "../../../state/commands/grouped.ts";
 import type { FindingIdentity, KeyspaceHealth } from "../../../store/keyspaces.ts";
 import { isAboutDisk, withSharedDiskTexts } from "./disk-findings.ts";
 import type { Finding } from "./findings.ts";
@@ -45,19 +44,19 @@ export const withoutMeasurements = (line: string): string =>
 
 /** The lines that call nodes down. */
 export const downLines = (findings: readonly Finding[]): NonNullable<KeyspaceHealth["down"]> =>
-  [...groupedBy(findings, ({ text }) => text).values()].flatMap((same) => {
+  [...Map.groupBy(findings, ({ text }) => text).values()].flatMap((same) => {
     const nodes = [...new Set(same.flatMap(({ down = [] }) => down))];
     return nodes.length === 0 ? [] : linesOf(same).map(({ line }) => ({ line, nodes }));
   });
 
 function linesOf(findings: readonly Finding[]): Line[] {
-  return [...groupedBy(findings, ({ text }) => text)].flatMap(([text, same]) => {
+  return [...Map.groupBy(findings, ({ text }) => text)].flatMap(([text, same]) => {
     if (same.every(({ place }) => place === null))
       return same.map((each) => ({
         line: each.nodes.length === 0 ? text : `${nodesPhrase(each.nodes)}: ${text}`,
         findings: [each],
       }));
-    const groups = [...groupedBy(same, shardedKeyspaceOf).values()];
+    const groups = [...Map.groupBy(same, shardedKeyspaceOf).values()];
     if (same.every(isAboutDisk))
       return { line: `${groups.map(placesPhrase).join(" and ")}: ${text}`, findings: same };
     return groups.map((own) => ({ line: `${placesPhrase(own)}: ${text}`, findings: own }));

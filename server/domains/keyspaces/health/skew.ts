@@ -5,7 +5,6 @@
 
 import * as v from "valibot";
 import { shardKeyOf } from "../../../../client/wire/shard-key.ts";
-import { groupedBy } from "../../../state/commands/grouped.ts";
 import type { CommandStore } from "../../../store/command-store.ts";
 import { parseJson } from "../../../store/format/json-fields.ts";
 import type { KeyspaceDetails, ShardInfo } from "../../../store/keyspaces.ts";
@@ -65,7 +64,7 @@ export async function crowdedShardKey(
   const json = sent.ok ? parseJson(sent.bytes) : null;
   if (json?.ok !== true || !v.is(sampleJson, json.value)) return undefined;
   const { rows } = json.value;
-  const groups = groupedBy(rows, ({ key }) => shardKeyOf(key, shardDepth));
+  const groups = Map.groupBy(rows, ({ key }) => shardKeyOf(key, shardDepth));
   return [...groups].find(([, own]) => 2 * own.length > rows.length)?.[0];
 }
 

@@ -32,7 +32,6 @@ import {
   type Topology,
 } from "./placement.ts";
 import { nodeIn } from "./topology.ts";
-import { groupedBy } from "../../../state/commands/grouped.ts";
 
 export const defaultReplicas = 3;
 /** An empty database has some pages, so a smaller quota would allow almost no data in a shard. */
@@ -222,7 +221,7 @@ export function lossWithout(catalog: Catalog, topology: Topology, id: NodeId): s
     const kind = left.length === 0 ? "only" : isLost ? "lost" : "down";
     return [{ name: nameOfShard(catalog, shard), kind } as const];
   });
-  const parts = [...groupedBy(hurt, ({ kind }) => kind)].map(([kind, own]) => {
+  const parts = [...Map.groupBy(hurt, ({ kind }) => kind)].map(([kind, own]) => {
     const names = keyspacesPhrase(own.map(({ name }) => name));
     if (kind === "only") return `node ${id} has the only copy of data in ${names}`;
     const newest = `node ${id} may have the newest copy of data in ${names}`;
@@ -331,7 +330,7 @@ export function lackText(catalog: Catalog, topology: Topology, keyspace: Keyspac
     );
     return isPassedOver && node.spareBytes !== undefined ? noSpace : null;
   };
-  const byObstacle = groupedBy(topology.nodes, obstacleOf);
+  const byObstacle = Map.groupBy(topology.nodes, obstacleOf);
   const reasons = [...byObstacle].flatMap(([obstacle, nodes]) => {
     const ids = nodes.map(({ id }) => id);
     return obstacle === null ? [] : [nodesAre(ids, obstacle)];

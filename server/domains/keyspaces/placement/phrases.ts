@@ -1,6 +1,5 @@
 /** Lists of nodes, shards and keyspaces within a sentence. */
 
-import { groupedBy } from "../../../state/commands/grouped.ts";
 import type { ShardLayout } from "../../../../client/wire/shard-key.ts";
 
 /** Further items of a list are only counted. */
@@ -41,7 +40,7 @@ export function reasonsText<Node extends { readonly id: number }>(
   nodes: readonly Node[],
   reasonOf: (node: Node) => string,
 ): string {
-  const byReason = [...groupedBy(nodes, reasonOf)];
+  const byReason = [...Map.groupBy(nodes, reasonOf)];
   const idsOf = (own: readonly Node[]) => own.map(({ id }) => id);
   return byReason.map(([reason, own]) => nodesAre(idsOf(own), reason)).join(", and ");
 }

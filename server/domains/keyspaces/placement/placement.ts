@@ -23,7 +23,6 @@ import {
   type Shard,
 } from "../../../state/catalog/catalog.ts";
 import { evenOut } from "./even-out.ts";
-import { groupedBy } from "../../../state/commands/grouped.ts";
 
 export const replicasOnNodeMax = 64;
 
@@ -148,7 +147,7 @@ export const majorityIn = (
   nodes: readonly PlacementNode[],
   size = nodes.length,
 ): readonly PlacementNode[] =>
-  [...groupedBy(nodes, (node) => node[kind]).values()].find((own) => 2 * own.length > size) ?? [];
+  [...Map.groupBy(nodes, (node) => node[kind]).values()].find((own) => 2 * own.length > size) ?? [];
 
 const crowdingOfAll = (nodes: readonly PlacementNode[]): number =>
   nodes.reduce((sum, node) => sum + crowding(node, nodes), 0);
@@ -338,7 +337,7 @@ class Draft {
     },
   ): void {
     const movable = new Set(shards);
-    const byKeyspace = groupedBy(shards, ({ ofKeyspace }) => ofKeyspace);
+    const byKeyspace = Map.groupBy(shards, ({ ofKeyspace }) => ofKeyspace);
     const ofSeveral = [...byKeyspace].filter(([, own]) => own.length > 1).map(([each]) => each);
     for (const tallies of [...ofSeveral, this.#all]) {
       const isOfAll = tallies === this.#all;

@@ -7,7 +7,6 @@
 import type { NodeId } from "../../../raft/entry.ts";
 import { wantedVoters, type VoteHandover } from "../../../replica/members/member-change.ts";
 import type { Catalog, Shard } from "../../../state/catalog/catalog.ts";
-import { groupedBy } from "../../../state/commands/grouped.ts";
 import { stepText } from "../../../store/format/series-json.ts";
 import type { Absences } from "./absences.ts";
 import { liveShards, nameOfShard, nodesInMaintenance } from "../placement/catalog-views.ts";
@@ -151,7 +150,7 @@ function planReplicas(
   const selects = (shard: Shard) => shard.wanted.includes(id) && hasOwnMajority(shard);
   const catalog = withNodeReplaced(survey.catalog, { ...topology, nodes }, { id, selects });
   const left = liveShards(catalog, topology).filter(({ wanted }) => wanted.includes(id));
-  const byReason = groupedBy(left, (shard) =>
+  const byReason = Map.groupBy(left, (shard) =>
     hasOwnMajority(shard)
       ? lackOfNodes({ ...sources, shards: { ...survey, catalog } }, shard)
       : "only a shard with a majority is repaired",
