@@ -8,10 +8,10 @@ import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 
-// On an older Node.js, the program could fail while it loads.
+// On an older Node.js, the program could fail while it loads, or read the keys of a backup wrongly.
 const { node, bun, deno } = process.versions;
-if ((bun ?? deno) === undefined && Number.parseInt(node, 10) < 26) {
-  console.error(`kv: Node.js ${node} is too old; use Node.js 26 or newer, or Bun`);
+if ((bun ?? deno) === undefined && Number.parseFloat(node) <= 26) {
+  console.error(`kv: Node.js ${node} is too old; use Node.js 26.1 or newer, or Bun`);
   process.exit(1);
 }
 

@@ -40,9 +40,11 @@ export function oldRuntimeWarning(versions: NodeJS.Dict<string> = process.versio
 const rankOf = (text: string): number =>
   text.split(".", 3).reduce((rank, part) => 1_000 * rank + Number.parseInt(part, 10), 0);
 
-/** Throws a `StartError` on an old Node.js, whose SQLite and checksums can damage data. */
+/** Throws a `StartError` on an old Node.js. The SQLite of 26.0.0 returns a text only up to its first NUL, with which hidden keys begin. */
 export function requireRuntime(versions: NodeJS.Dict<string> = process.versions): void {
   const { node = "", bun, deno } = versions;
-  if ((bun ?? deno) !== undefined || rankOf(node) >= rankOf("26.0.0")) return;
-  throw new StartError(`Node.js ${node} is too old to run a node; use Node.js 26 or newer, or Bun`);
+  if ((bun ?? deno) !== undefined || rankOf(node) >= rankOf("26.1.0")) return;
+  throw new StartError(
+    `Node.js ${node} is too old to run a node; use Node.js 26.1 or newer, or Bun`,
+  );
 }

@@ -28,10 +28,10 @@ test("the help lists each command once under a heading, with put and get first",
 
 test("a runtime that is too old for a node says which one is not", () => {
   assert.throws(
-    () => requireRuntime({ node: "24.20.0" }),
-    /^Node\.js 24\.20\.0 is too old .* Node\.js 26 or newer/,
+    () => requireRuntime({ node: "26.0.0" }),
+    /^Node\.js 26\.0\.0 is too old .* Node\.js 26\.1 or newer/,
   );
-  requireRuntime({ node: "26.0.0" });
+  requireRuntime({ node: "26.1.0" });
   requireRuntime({ node: "24.3.0", bun: "1.4.0" });
   requireRuntime();
 });
