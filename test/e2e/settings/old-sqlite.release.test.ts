@@ -70,6 +70,18 @@ scopedTest("a backup with a lease and pending values of series is split", async 
   );
 });
 
+scopedTest("a node of an open cluster refuses a network address", async (scope) => {
+  const node = (await Cluster.start(scope, { size: 1 })).node(1);
+  await node.mustPut("key", "value");
+  await node.stop();
+  node.form = "bun";
+  node.environment = { ...environment(), KV_SECRET: "the secret of this one test" };
+  node.flags = ["--http", `0.0.0.0:${node.httpPort}`, "--no-tls"];
+  const refused = node.start();
+  assert.is((await refused.endsWithin(formationMs)).code, 2);
+  assert.match(refused.stderr, "has no token");
+});
+
 /** The tests of the rare work: repair, migration, resumed snapshots, full disks and imports. */
 const rareWork =
   /^test\/(?:runtime\/(?:sqlite\/|disk\/(?:backup-file|directory-lock|snapshot-parts))|storage\/(?:background-check|checkpoint|closed-state|full-view|group-|leases|state-shrinking|migrate|wal-damage)|cmd\/(?:deno-file|archive\/spool-directory))/;

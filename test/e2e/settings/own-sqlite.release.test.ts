@@ -9,6 +9,7 @@ import { runFile } from "../../harness/run-file.ts";
 import { skipped } from "../../harness/skipped.ts";
 import { Cluster } from "../cluster.ts";
 import { executable, root } from "../executable.ts";
+import { whyNoInjection } from "../injection.ts";
 import { mustRun } from "../package.ts";
 import { scopedTest, shared } from "../scope.ts";
 import { builtFor } from "./installs.ts";
@@ -43,8 +44,13 @@ scopedTest(
   "if the binary cannot be unpacked, the twin warns once and opens the same data",
   async (scope) => {
     if (process.platform !== "linux") return skipped("the loaded libraries are read from /proc");
+    const lack = whyNoInjection();
+    if (lack !== null) return skipped(lack);
     const node = (await Cluster.prepare(scope, { size: 1 })).node(1);
     node.program = [twin()];
+    // On Linux, Bun would unpack the binary into memory instead, which macOS cannot do.
+    node.wrapper =
+      "strace -D -f -o /dev/null -e memfd_create -e inject=memfd_create:error=ENOSYS".split(" ");
     for (const isUsable of [true, false]) {
       node.environment = { TMPDIR: isUsable ? scope.temporaryDirectory() : "/proc" };
       const started = node.start();

@@ -76,7 +76,13 @@ const runners = [
 ];
 
 scopedTest("both runners pass, without and with better-sqlite3", async (scope) => {
-  const packages = [await packedArchive(scope), "jest@30.5.2", "jsdom@31.3.0", "vitest@5.1.2"];
+  const packages = [
+    await packedArchive(scope),
+    "jest@30.5.2",
+    "jsdom@31.3.0",
+    "vitest@5.1.2",
+    "vite@8.4.6",
+  ];
   const project = await projectWith(scope, ["npm", "install", "--legacy-peer-deps", ...packages]);
   writeFileSync(join(project, "single.test.js"), program);
   const sqlite = "node_modules/better-sqlite3";
