@@ -126,8 +126,11 @@ export async function addStuckOrder(kv: Client, id: string, markup = ""): Promis
     ]);
   };
   const worker = orders.work(handler, { onError: () => {} });
+  // The pause before the second try of a step is a wait too.
   const waits = () =>
-    until("the order waits", 60_000, async () => (await orders.get(id))?.waitsFor);
+    until("the order waits", 60_000, async () =>
+      (await orders.get(id))?.waitsFor?.includes(`${markup}approval`),
+    );
   await waits();
   const [tea, cups, pot] = (await Array.fromAsync(parcels.list("due"))).map((job) => job.id);
   assert.ok(tea && cups && pot);
