@@ -42,7 +42,7 @@ scenario("the export and the import of 1.4.0 carry the jobs, or fail", async (sc
   await kv.jobs("busy").add("b");
   const failed = await run(`${old} export --revision ${revision}`);
   assert.is.not(failed.code, 0);
-  assert.match(failed.err, /"busy" have changed .* version 2.0/);
+  assert.match(failed.err, /"busy" have changed .* kv 2\.0/);
   assert.match((await run(`${old} export plain/ --revision ${revision}`)).err, "(1 key)");
 
   await onStream(kv, "streams/empty", { op: "createStream" });

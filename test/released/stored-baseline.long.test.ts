@@ -63,7 +63,8 @@ const samples: readonly Sample[] = [
   {
     release: "b7abc4ed",
     backup: "backup.tar",
-    reads: (node, hasLater) => assertSplitReads(node, { hasLater }),
+    // Only the directories have the later rows, and their third node starts after the reads.
+    reads: (node, hasLater) => assertSplitReads(node, { hasLater, hasJobKeys: hasLater }),
     changes: assertSplitChanges,
   },
   {
