@@ -43,7 +43,9 @@ async function assertOwnRevisions(kv: Client, name: string): Promise<void> {
     ...times(4, (at) => kv.incr(`${name}/counter ${at}`)),
     ...times(4, () => kv.jobs(`${name}/jobs`).add("")),
   ]);
-  assert.is(new Set(written.map(({ revision }) => revision)).size, written.length);
+  const revisions = written.map(({ revision }) => revision);
+  // Jobs may share a revision with each other, but not with a key.
+  assert.is(new Set(revisions).size, 8 + new Set(revisions.slice(8)).size);
   const key = `${name}/in turn`;
   const found = await Promise.all(times(5, () => Promise.all([kv.incr(key), kv.get(key)])));
   assert.is(found.map(([, entry]) => entry?.text()).join(), "1,2,3,4,5");
