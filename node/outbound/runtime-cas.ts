@@ -14,7 +14,8 @@ function fileOf(variable: string): string {
 
 export function runtimeCas(): string[] {
   const loaded = createRequire(import.meta.url)("node:tls") as typeof tls;
-  const usual = loaded.getCACertificates("default");
+  // Deno 2.7 lacks `getCACertificates`.
+  const usual = loaded.getCACertificates?.("default") ?? loaded.rootCertificates;
   const extra = ["NODE_EXTRA_CA_CERTS", "DENO_CERT"].map(fileOf);
   return [...usual, ...extra].filter((text) => text !== "");
 }
