@@ -63,7 +63,7 @@ const dispatcherSymbols = ["undici.globalDispatcher.1", "undici.globalDispatcher
 export const isCloudflareWorker = (): boolean =>
   runtime.navigator?.userAgent === "Cloudflare-Workers";
 
-/** Null in browsers, and in Node.js before 20.16 and 22.3. */
+/** Null in browsers. */
 export function netOfRuntime(): Net | null {
   // A Cloudflare Worker must not use a connection for two requests that it serves.
   if (isCloudflareWorker()) return null;

@@ -19,7 +19,6 @@ const interruption = "test/runtime/interruption.test.ts";
 export const allowedSkips: readonly AllowedSkip[] = [
   // These tests run on another runtime.
   { path: v8Values, on: ["bun"], why: /^this runtime has no V8/ },
-  { path: v8Values, on: ["deno"], why: /^a newer V8 writes arrays in another form/ },
   { path: interruption, on: ["bun", "deno"], why: /^only on Node.js, the watchdog ends runs/ },
   { path: interruption, on: ["bun", "deno"], why: /^the limits of Bun and Deno count the time/ },
   { path: interruption, on: ["node", "deno"], why: /^only Bun reads BUN_INSPECT/ },

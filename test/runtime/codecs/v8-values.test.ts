@@ -1,5 +1,6 @@
 /** Values in the format of V8: what this client writes, Node.js reads, and the other way round. */
 
+import { hash } from "node:crypto";
 import { inspect, isDeepStrictEqual } from "node:util";
 import { deserialize, serialize } from "node:v8";
 import { runInNewContext } from "node:vm";
@@ -83,13 +84,18 @@ test("a key named __proto__ changes no prototype", () => {
 });
 
 test("plain data is written byte for byte as V8 writes it", () => {
-  if (!hasV8) return skipped("this runtime has no V8");
-  if (process.versions["deno"] !== undefined)
-    return skipped("a newer V8 writes arrays in another form");
-  for (const name of ["booleans", "bigints", "texts", "arrays", "dates", "maps", "sets"]) {
-    const value = values[name];
-    assert.is(Buffer.from(encodeV8(value)).toString("hex"), serialize(value).toString("hex"), name);
-  }
+  // The hashes are those of `v8.serialize` in Node.js 24.20. A newer V8 writes these arrays in another form.
+  const hashes = {
+    booleans: "4339f2ba5a1779ec",
+    bigints: "64d5bc51589e0cdf",
+    texts: "67a4ac10f9e2d22f",
+    arrays: "359561b7ad209f63",
+    dates: "7ca0911b97137bb8",
+    maps: "9a4c4af8e309554d",
+    sets: "16ba89a2a1d88e17",
+  };
+  for (const [name, expected] of Object.entries(hashes))
+    assert.is(hash("sha256", encodeV8(values[name])).slice(0, 16), expected, name);
 });
 
 /** Written by `Deno.openKv` of Deno 2.9.5. */

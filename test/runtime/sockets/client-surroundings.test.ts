@@ -79,11 +79,11 @@ if (isNode) {
         subscribe("undici:request:create", () => fetched++);
         const places = [1, 2].map((at) => Symbol.for("undici.globalDispatcher." + at));
         void new Response();
-        const Agent = globalThis[places[0]].constructor;
+        const Agent = globalThis[places[1]].constructor;
         const port = ${address.split(":")[1]};
         const elsewhere = (_, done) => { const socket = net.connect(port, "127.0.0.1", () => done(null, socket)); };
         const agents = [
-          [globalThis[places[0]], "${address}"],
+          [globalThis[places[1]], "${address}"],
           [new Agent({ connect: elsewhere }), "127.0.0.1:2"],
           [new Agent().compose((dispatch) => (options, handler) => dispatch(options, handler)), "${address}"],
         ];
