@@ -153,15 +153,18 @@ interface PagesEnd {
   readonly last: Uint8Array | undefined;
 }
 
-/** Reads only the last page, so that a step takes the same time however many steps the job has. */
+/** Reads only the first and the last page, so that a step takes the same time however many steps the job has. */
 export function endOfPages(rows: RowReader, queue: string, id: string): PagesEnd {
+  const first = rows.get(pageKey(queue, id, 0))?.value;
+  if (first === undefined) return { queue, id, count: 0, last: undefined };
+  // Only a full page has a successor.
+  if (first.length < fullPageBytes) return { queue, id, count: 1, last: first };
   const has = (count: number): boolean =>
     count <= pagesMax && rows.revisions(pageKey(queue, id, count - 1)) !== null;
-  let [count, stride] = [0, 1];
+  let [count, stride] = [1, 1];
   for (; has(count + stride); stride *= 2) count += stride;
   while ((stride >>= 1) > 0) if (has(count + stride)) count += stride;
-  const last = count === 0 ? undefined : rows.get(pageKey(queue, id, count - 1))?.value;
-  return { queue, id, count, last };
+  return { queue, id, count, last: rows.get(pageKey(queue, id, count - 1))?.value };
 }
 
 /** Returns the position `nth` of the last record in `lines` that has this field. Returns null if no record has the field. */
