@@ -84,7 +84,7 @@ test("a key named __proto__ changes no prototype", () => {
 });
 
 test("plain data is written byte for byte as V8 writes it", () => {
-  // The hashes are those of `v8.serialize` in Node.js 24.20. A newer V8 writes these arrays in another form.
+  // Each hash is from the output of `v8.serialize` in Node.js 24.20. Node.js 26 writes these arrays as sparse arrays.
   const hashes = {
     booleans: "4339f2ba5a1779ec",
     bigints: "64d5bc51589e0cdf",
