@@ -25,10 +25,12 @@ import { badRequest, notApplied, partlyApplied, type Failure } from "../../store
 import { documented, namedObject, natural, optionalField } from "../../store/field.ts";
 import { counted } from "../../store/format/counted.ts";
 import { reply } from "../../store/format/reply-forms.ts";
+import type { ListRowsOptions } from "../../store/options.ts";
 import { ofQueue } from "./fields.ts";
 
 interface Part {
   readonly prefix: string;
+  readonly listing?: Pick<ListRowsOptions, "keysOnly" | "withJobs" | "reverse">;
   /** The keys to delete for a listed row. A program may have put other keys there. `isJob` says whether a job has a key as its value. */
   readonly keysOf: (row: Row, isJob: (key: string) => boolean) => string[];
 }
@@ -40,9 +42,15 @@ const partsOf = (name: string): Part[] =>
     const isLeftByJob = (key: string): boolean =>
       /^[\w-]{1,64}\.(?:done|result|parent|steps\d{3})$/.test(key.slice(values.length));
     return [
-      { prefix: values, keysOf: ({ key }, isJob) => (isJob(key) || isLeftByJob(key) ? [key] : []) },
+      {
+        prefix: values,
+        listing: { keysOnly: true, withJobs: true },
+        keysOf: ({ key }, isJob) => (isJob(key) || isLeftByJob(key) ? [key] : []),
+      },
       {
         prefix: duePrefix(queue),
+        // A group releases its next job into the lane that sorts first, so that lane must be deleted last.
+        listing: { reverse: true },
         keysOf({ key, value }) {
           const job = jobOfKey(key);
           if (job?.queue === queue)
@@ -111,15 +119,13 @@ export const deleteQueue = operation({
     if (first < 0 || after?.includes("\0")) return foreignPlace;
     const keys: string[] = [];
     let [next, listedAt]: [string | undefined, number] = [undefined, 0];
-    for (const { prefix, keysOf } of parts.slice(first)) {
+    for (const { prefix, listing, keysOf } of parts.slice(first)) {
       // A state needs two operations, and only its value tells that it is one.
-      const isOfValues = prefix.endsWith("/job/");
-      const limit = Math.floor((operationsMax - keys.length) / (isOfValues ? 1 : 2));
+      const limit = Math.floor((operationsMax - keys.length) / (listing?.keysOnly ? 1 : 2));
       if (limit === 0) next ??= prefix;
       if (next !== undefined) break;
-      const place = { prefix, after: after?.startsWith(prefix) ? after : null };
-      const form = { keysOnly: isOfValues, withJobs: true, earlyEnd: "anywhere" } as const;
-      const page = await store.list({ ...place, ...form, limit });
+      const place = { prefix, after: after !== prefix && after?.startsWith(prefix) ? after : null };
+      const page = await store.list({ ...place, ...listing, earlyEnd: "anywhere", limit });
       if (!page.ok) return notApplied(page);
       const values = await valueKeysIn(node.jobs.replica, prefix, page.rows);
       if ("ok" in values) return notApplied(values);
@@ -131,10 +137,14 @@ export const deleteQueue = operation({
     const otherwise = [{ op: "delete", key: duePrefix(queue) }] as const;
     const done = await store.transact({ op: "transaction", conditions: [], then, otherwise }, once);
     if (!done.ok) return done;
-    const { revision } = done;
-    const deleted = then.filter(({ key }) => jobOfValueKey(key) !== null).length;
+    const { revision, results } = done;
     // A retry gets the result of its first try, which has deleted other keys than these.
     if (revision <= listedAt) return { ok: true, more: true, after, deleted: 0, revision };
+    // The value of a job that is stored as keys is named twice: in its own part, and with its state.
+    const deleted = then.filter(({ key }, at) => {
+      const result = results[at];
+      return jobOfValueKey(key) !== null && result?.op === "delete" && result.deleted > 0;
+    }).length;
     return { ok: true, more: next !== undefined, after: next, deleted, revision };
   },
 });
