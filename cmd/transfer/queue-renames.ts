@@ -1,19 +1,23 @@
 /**
  * `--rename-queue OLD=NEW`: moves the keys of a queue and of its failed jobs, and redirects the outgoing jobs of objects. Other keys
- * below the old name stay. Each row is judged alone, by the form of its key, so an import can continue at any line.
+ * below the old name stay. The names within the rows of jobs follow the new names, and `--prefix` too.
+ * Each row is judged alone, by the form of its key, so an import can continue at any line.
  */
 
 import { placeOfRecordKey } from "../../client/objects/call-rows.ts";
+import { progressType } from "../../client/wire/job-progress.ts";
 import { UsageError } from "../../node/process/exit.ts";
 import { decodeJson } from "../../server/base/json.ts";
 import { failedQueue, isOfQueue } from "../../server/state/commands/job-rows.ts";
+import { isJobState } from "../../server/state/jobs/job-migration.ts";
+import { withChildQueuesRenamed } from "../../server/state/jobs/step-pages.ts";
 import { withQueueRenamed } from "../../server/state/streams/stream-owner.ts";
 import { shownValue } from "../../server/store/failure.ts";
 import { shellWord } from "../../server/store/format/shell-word.ts";
 import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
-import { listed } from "./entry.ts";
+import { listed, type Exported } from "./entry.ts";
 import { isObject, type RecordFields } from "./record-fields.ts";
-import { jobIn, queueOfGate } from "./jobs.ts";
+import { jobIn, queueOfGate, queueOfPage } from "./jobs.ts";
 
 const failedEnd = failedQueue("");
 
@@ -23,22 +27,41 @@ export const baseOfQueue = (queue: string): string =>
     ? baseOfQueue(queue.slice(0, -failedEnd.length))
     : queue;
 
-/** The queue in the key of a state, a value, a result, steps, a pause, a limit or a receipt. Null for all other keys. */
-const queueOfKey = (key: string): string | null =>
+type RenamedRow = Pick<Exported, "key" | "value"> & {
+  readonly contentType?: string | null | undefined;
+};
+
+/** The queue in the key of a state, a value, a result, steps, progress, a pause, a limit or a receipt. Null for all other keys. */
+const queueOfRow = ({ key, contentType }: RenamedRow): string | null =>
+  (contentType === progressType ? /^(.+?)\/progress\//s.exec(key)?.[1] : null) ??
   jobIn(key)?.queue ??
   queueOfGate(key) ??
-  /^(.+)\/job\/[\w-]{1,64}(?:\.done|\.result|\.steps\d{3})?$/s.exec(key)?.[1] ??
+  /^(.+)\/job\/[\w-]{1,64}(?:\.done|\.parent|\.result|\.steps\d{3})?$/s.exec(key)?.[1] ??
   // Without its receipt, a job that is halfway between two shards would be added twice.
   /^(.+)\/receipt\/[\da-f]{32}$/s.exec(key)?.[1] ??
   null;
 
 const jsonBytes = (json: object): Uint8Array => new TextEncoder().encode(JSON.stringify(json));
 
-/** The state or the options of a job, with `keysIfFailed` below the new name. Null if there are no such keys. */
-function withFailureKeysMoved(job: unknown, from: string, to: string): RecordFields | null {
+/** A job that has ended may have left its last state. */
+const isState = ({ key, value }: RenamedRow): boolean =>
+  (jobIn(key) !== null || /\.(?:done|parent)$/.test(key)) && isJobState(value);
+
+/** `from` begins with the prefix. */
+interface QueueMove {
+  readonly from: string;
+  readonly to: string;
+  readonly prefix: string;
+}
+
+/** The state or the options of a job, with `keysIfFailed` below the new name. Null if no such keys move. */
+function withFailureKeysMoved(job: unknown, { from, to, prefix }: QueueMove): RecordFields | null {
+  if (from === to && prefix === "") return null;
   if (!isObject(job) || !Array.isArray(job["keysIfFailed"])) return null;
   const keysIfFailed = job["keysIfFailed"].map((key: unknown) =>
-    typeof key === "string" && isOfQueue(from, key) ? to + key.slice(from.length) : key,
+    typeof key === "string" && isOfQueue(from, prefix + key)
+      ? to + (prefix + key).slice(from.length)
+      : key,
   );
   return { ...job, keysIfFailed };
 }
@@ -99,24 +122,29 @@ export class QueueRenames {
     return failedQueue(this.queue(name.slice(0, -failedEnd.length)));
   }
 
-  row<T extends { readonly key: string; readonly value: Uint8Array }>(row: T): T {
+  row<T extends RenamedRow>(row: T): T {
     if (this.names.size === 0 && this.#prefix === "") return row;
     if (placeOfRecordKey(row.key)?.type === "outgoing") {
       const call = this.#redirected(decodeJson(row.value));
       return call === null ? row : { ...row, value: jsonBytes(call) };
     }
-    const from = queueOfKey(row.key);
+    const from = queueOfRow(row);
     if (from === null) return row;
     const to = this.queue(from);
-    const json = jobIn(row.key) && decodeJson(row.value);
-    const moved = to === from ? null : withFailureKeysMoved(json, from, to);
+    const value = this.#valueOf(row, { from, to, prefix: this.#prefix });
+    return { ...row, key: to + row.key.slice(from.length), value };
+  }
+
+  /** It is the value of the row itself if it names nothing that moves. */
+  #valueOf(row: RenamedRow, move: QueueMove): Uint8Array {
+    if (queueOfPage(row) !== null)
+      return withChildQueuesRenamed(row.value, (queue) => this.queue(this.#prefix + queue));
+    if (!isState(row)) return row.value;
+    const json = decodeJson(row.value);
+    const moved = withFailureKeysMoved(json, move);
     const parented = this.#withParentMoved(moved ?? json) ?? moved;
     const state = this.#withOutputsMoved(parented ?? json) ?? parented;
-    return {
-      ...row,
-      key: to + row.key.slice(from.length),
-      value: state === null ? row.value : jsonBytes(state),
-    };
+    return state === null ? row.value : jsonBytes(state);
   }
 
   /** The owner of a stream, which may name the queue of a job. */
@@ -145,7 +173,7 @@ export class QueueRenames {
     if (typeof from !== "string" || queueNameProblem(from) !== null) return null;
     const queue = this.queue(from);
     if (queue === from) return null;
-    const moved = withFailureKeysMoved(options, from, queue) ?? options;
+    const moved = withFailureKeysMoved(options, { from, to: queue, prefix: "" }) ?? options;
     return { ...call, to: { ...call["to"], queue, options: moved } };
   }
 }

@@ -8,7 +8,7 @@ import { connect } from "../../client/client.ts";
 import { recordKey } from "../../client/objects/call-rows.ts";
 import { deliverOutgoing } from "../../client/objects/delivery.ts";
 import { fillSampleQueue, takeFrom } from "../node/shards/sample-queue.ts";
-import { fillSteps } from "../node/shards/sample-steps.ts";
+import { cancelSteps, fillSteps } from "../node/shards/sample-steps.ts";
 import { Cluster } from "./cluster.ts";
 import { createKeyspaceAt, outcomeAt } from "./keyspaces.ts";
 import { scenario, shared, type Scope } from "./scope.ts";
@@ -60,6 +60,24 @@ scenario("with --prefix, the copy of a child reports to the copy of its parent",
   assert.match(await outcomeAt(scope, cluster(), "import --prefix copy/", { input }), /^0 /);
   await check(kv, ["copy/own/p", "copy/own/c"]);
   assert.is((await kv.jobs("own/p").get("parent"))?.state, "delayed");
+});
+
+scenario("the copy of a parent cancels the copies of its children", async (scope) => {
+  using kv = client();
+  const check = await fillSteps(kv, ["first/p", "first/c"]);
+  const input = await exported(scope, "first/");
+  const copy = async (flags: string) =>
+    assert.match(await outcomeAt(scope, cluster(), `import ${flags}`, { input }), /^0 /);
+  await copy("--prefix copy/");
+  await cancelSteps(kv, ["copy/first/p", "copy/first/c"]);
+  await copy("--rename-queue first/p=p --rename-queue first/c=c");
+  await cancelSteps(kv, ["p", "c"]);
+  await imported(scope, input, "--rename-queue first/p={f}p --rename-queue first/c={f}c");
+  await cancelSteps(kv.keyspace("shop"), ["{f}p", "{f}c"]);
+  // The child exists, so the import skips it. It still belongs to the first parent.
+  await copy("--rename-queue first/p=alone --if-absent");
+  assert.is(await kv.jobs("alone").cancel("parent"), true);
+  await check(kv);
 });
 
 scenario("a rename moves keysIfFailed, and no plain key", async (scope) => {

@@ -7,7 +7,8 @@ import type { Tape } from "./tape.ts";
 
 const pieces = ["a", "b", "/", "=", "{", "}", "/failed", "/job/", "/due/", "$&", "\n", "é", "\0"];
 const name = "0".repeat(32);
-const endings = ["due/00000000000001-a", "due/_limit", "job/a", "job/a.done", `receipt/${name}`];
+const ofJob = ["job/a", "job/a.done", "job/a.parent", "job/a.steps000"];
+const endings = ["due/00000000000001-a", "due/_limit", ...ofJob, `receipt/${name}`];
 
 export function checkQueueRenames(tape: Tape): void {
   const text = (): string =>
@@ -21,18 +22,21 @@ export function checkQueueRenames(tape: Tape): void {
     return assert.instance(error, UsageError);
   }
   const [from = "", to = ""] = [...renames.names].flat();
+  const end = `${tape.once(2) ? "/failed" : ""}/${endings[tape.below(endings.length)]}`;
   const odd = [null, 1, text(), [null], { queue: 1 }, { queue: from, options: 1 }][tape.below(6)];
   // The keys of a job lie below its queue, which may be the queue of failed jobs.
   const job = { queue: from, keysIfFailed: tape.once(2) ? odd : [`${from}/failed/lost`] };
-  const json = { ...job, to: tape.once(2) ? odd : { queue: from, options: job } };
-  const value = Buffer.from(tape.once(4) ? text() : JSON.stringify(json));
-  const end = `${tape.once(2) ? "/failed" : ""}/${endings[tape.below(endings.length)]}`;
+  const call = { to: tape.once(2) ? odd : { queue: from, options: job } };
+  // The value is a state, an outgoing call and a record of children at once.
+  const json = { attempt: 0, ...job, ...call, kind: "children", name: text(), at: 0, ids: [] };
+  const content = tape.once(4) ? text() : JSON.stringify(json);
   const [plain, outgoing] = [`${from}/plain.txt`, `a///{a/b}/outgoing/${name}`];
   for (const [key, wanted] of [
     [from + end, to + end],
     [plain, plain],
     [outgoing, outgoing],
   ] as const) {
+    const value = Buffer.from(key.endsWith(".steps000") ? `${content}\n` : content);
     const moved = renames.row({ key, value });
     assert.is(moved.key, wanted);
     if (from.includes("=")) continue;

@@ -24,6 +24,7 @@ const partJobsMax = 32;
 /** Children that one transaction has added. `link` is the hash of their secret. */
 interface ChildPart {
   readonly queue: string;
+  readonly parentQueue: string;
   readonly link: string | undefined;
   readonly ids: readonly string[];
 }
@@ -43,19 +44,24 @@ export async function openChildren(
     if (own === undefined) return [];
     const open = ids.filter((_, nth) => !ended.has(`${at + nth} ${name}`));
     const parts: ChildPart[] = [];
-    while (open.length > 0) parts.push({ queue: own, link, ids: open.splice(0, partJobsMax) });
+    while (open.length > 0)
+      parts.push({ queue: own, parentQueue: queue, link, ids: open.splice(0, partJobsMax) });
     return parts;
   });
 }
 
-/** A page is an ordinary key, and may name any job. So only a job with the secret counts as a child. */
+/**
+ * A page is an ordinary key, and may name any job. So only a job with the secret counts as a child. The child must also name the
+ * queue of the parent, because an imported copy of the parent has the same link.
+ */
 async function tokensOf(access: QueueAccess, part: ChildPart): Promise<string[] | Failure> {
   const tokens: string[] = [];
   for (const found of await Promise.all(part.ids.map((id) => findJob(access, id)))) {
     if (!found.ok) return found;
     if (found.job?.place !== "queue") continue;
     const { parent } = jobStateIn(found.job.state.value);
-    if (parent && hashOfLink(parent.link) === part.link) tokens.push(found.job.token);
+    if (parent?.queue === part.parentQueue && hashOfLink(parent.link) === part.link)
+      tokens.push(found.job.token);
   }
   return tokens;
 }

@@ -21,6 +21,8 @@ const lineFeed = 10;
 /** The kind is the last field of a place. */
 const kindField = ',"kind":"';
 const nthField = ',"nth":';
+/** Only a record of children has this field. */
+const idsField = ',"ids":[';
 
 export const pageKey = (queue: string, id: string, number: number): string =>
   `${jobValueKey(queue, id)}.steps${String(number).padStart(3, "0")}`;
@@ -67,6 +69,22 @@ export function recordIn(line: Uint8Array): StepRecord | null {
   return isValid && isCount(at) ? (record as StepRecord) : null;
 }
 
+/** The page for a copy in which the queues of the children have other names. It is `page` itself if no name changes. */
+export function withChildQueuesRenamed(
+  page: Uint8Array,
+  nameOf: (queue: string) => string,
+): Uint8Array {
+  if (!bufferOf(page).includes(idsField)) return page;
+  const text = bufferOf(page).toString();
+  const renamed = text.replaceAll(/[^\n]+/g, (line) => {
+    const record = line.includes(idsField) ? recordIn(Buffer.from(line)) : null;
+    return typeof record?.queue === "string"
+      ? JSON.stringify({ ...record, queue: nameOf(record.queue) })
+      : line;
+  });
+  return renamed === text ? page : new TextEncoder().encode(renamed);
+}
+
 /** The pages of one job, as they are when it is made. */
 export class StepPages {
   readonly #queue: string;
@@ -88,7 +106,7 @@ export class StepPages {
   }
 
   get namesChildren(): boolean {
-    return this.#pages.some((page) => page.includes(',"ids":['));
+    return this.#pages.some((page) => page.includes(idsField));
   }
 
   get lineCount(): number {
@@ -157,14 +175,13 @@ interface PagesEnd {
 export function endOfPages(rows: RowReader, queue: string, id: string): PagesEnd {
   const first = rows.get(pageKey(queue, id, 0))?.value;
   if (first === undefined) return { queue, id, count: 0, last: undefined };
-  // Only a full page has a successor.
-  if (first.length < fullPageBytes) return { queue, id, count: 1, last: first };
   const has = (count: number): boolean =>
     count <= pagesMax && rows.revisions(pageKey(queue, id, count - 1)) !== null;
   let [count, stride] = [1, 1];
   for (; has(count + stride); stride *= 2) count += stride;
   while ((stride >>= 1) > 0) if (has(count + stride)) count += stride;
-  return { queue, id, count, last: rows.get(pageKey(queue, id, count - 1))?.value };
+  const last = count === 1 ? first : rows.get(pageKey(queue, id, count - 1))?.value;
+  return { queue, id, count, last };
 }
 
 /** Returns the position `nth` of the last record in `lines` that has this field. Returns null if no record has the field. */

@@ -34,6 +34,13 @@ async function finishChild(kv: Client, [, children]: QueueNames): Promise<void> 
   await child.finish({ result: child.text() });
 }
 
+/** Cancels the parent, and checks that its waiting child is cancelled too. */
+export async function cancelSteps(kv: Client, [parents, children]: QueueNames): Promise<void> {
+  assert.is((await kv.jobs(children).status()).due, 1);
+  assert.is(await kv.jobs(parents).cancel("parent"), true);
+  assert.is((await kv.jobs(children).status()).due, 0);
+}
+
 /** Resolves to the check of a copy, whose queues may have other names. */
 export async function fillSteps(source: Client, names = usualNames) {
   await source.jobs(names[0]).add("", { id: "parent", keepResult: "1h" });

@@ -137,6 +137,18 @@ test("a cancellation that loses to a retry says that it has cancelled children",
   assert.is((await cancel()).json["cancelled"], true);
 });
 
+test("a copy of a parent in another queue cancels no child of the original", async () => {
+  const { scene } = await parentScene();
+  await scene.add("copy", "v", { id: "j" });
+  const token = (await scene.take("copy"))?.["token"];
+  const value = new TextDecoder().decode(scene.store.rows.get("q/job/j.steps000")?.value);
+  const step = { op: "putStep", queue: "copy", token, kind: "step", name: "a" };
+  await scene.ok("POST", "/v1/txn", { then: [step] });
+  await scene.ok("POST", "/v1/txn", { then: [{ op: "put", key: "copy/job/j.steps000", value }] });
+  assert.is((await scene.ok("DELETE", "copy/job?id=j&running=true"))["cancelled"], true);
+  assert.equal(await scene.count("kids"), [2, 0]);
+});
+
 test("under a hold, the children of a cancelled parent continue", async () => {
   const { scene, cancel } = await parentScene(new JobScene({ featuresOf: "1.4.0" }));
   assert.is((await cancel()).json["cancelled"], true);
