@@ -19,7 +19,6 @@ import {
   valueKeyOfJob,
   type JobState,
 } from "../../state/commands/job-rows.ts";
-import type { Row } from "../../state/commands/row.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
 import { jobInRecord, recordKeyOf } from "../../state/jobs/job-record.ts";
 import { jobStateIn, scheduleIn } from "../../state/jobs/job-state.ts";
@@ -31,6 +30,7 @@ import { idOfJob } from "../../api/operations/new-jobs.ts";
 import type { Store, TransactionAnswer } from "../../store/store.ts";
 import { reasonIn } from "./job-info.ts";
 import { findJob } from "./job-lookup.ts";
+import { localRows } from "./local-rows.ts";
 import { readPages } from "./stored-steps.ts";
 import { local } from "./queue-lanes.ts";
 
@@ -130,7 +130,7 @@ export class JobExchange {
     const recordKeys = tokens.map((token) =>
       recordKeyOf(queue, token.slice(token.indexOf("-") + 1)),
     );
-    const records = hasJobRecords ? await rowsAfterWrite(node.replica, recordKeys) : [];
+    const records = hasJobRecords ? await localRows(node.replica, recordKeys) : [];
     if ("ok" in records) return records;
     const whole = tokens.map((token, at) => {
       const job = records[at] && jobInRecord(queue, records[at]);
@@ -141,7 +141,7 @@ export class JobExchange {
     const keys = tokens.flatMap((token, at) =>
       whole[at] ? [] : [dueKey(queue, token), valueKeyOfJob(queue, token)],
     );
-    const rows = await rowsAfterWrite(store, keys);
+    const rows = await localRows(store, keys);
     if ("ok" in rows) return rows;
     const jobs: TakenJob[] = [];
     for (let [at, next] = [0, 0]; at < tokens.length; at++) {
@@ -194,19 +194,6 @@ export class JobExchange {
     const ended = await Promise.all(tokens.map(end));
     return ended.find((each): each is Failure => !each.ok && each.code !== "conflict") ?? null;
   }
-}
-
-async function rowsAfterWrite(
-  store: Pick<Store, "getMany">,
-  keys: readonly string[],
-): Promise<(Row | null)[] | Failure> {
-  const rows: (Row | null)[] = [];
-  while (rows.length < keys.length) {
-    const read = await store.getMany(keys.slice(rows.length), { isAfterWrite: true });
-    if (!read.ok) return read;
-    rows.push(...read.rows);
-  }
-  return rows;
 }
 
 /** The tokens that an exchange has met instead of a job to take, as text. They are stored, so a repeated request makes the same tries. */

@@ -18,7 +18,7 @@ import type { Row } from "../../state/commands/row.ts";
 import { isJobState } from "../../state/jobs/job-migration.ts";
 import { recordKeyOf } from "../../state/jobs/job-record.ts";
 import type { JobReplica } from "../../store/job-surroundings.ts";
-import { local } from "./queue-lanes.ts";
+import { localRows } from "./local-rows.ts";
 import { operationsMax } from "../../state/commands/transaction.ts";
 import { queueOfGateRow } from "../../state/jobs/job-gate.ts";
 import { badRequest, notApplied, partlyApplied, type Failure } from "../../store/failure.ts";
@@ -76,15 +76,18 @@ async function valueKeysIn(
   prefix: string,
   rows: readonly Row[],
 ): Promise<Set<string> | Failure> {
-  const keys = new Set<string>();
-  for (const { key } of rows) {
+  const named = rows.flatMap(({ key }) => {
     const job = jobOfValueKey(key);
-    if (job === null || jobValueKey(job.queue, "") !== prefix) continue;
-    const found = await replica.get(recordKeyOf(job.queue, job.id), local);
-    if (!found.ok) return found;
-    if (found.row !== null) keys.add(key);
-  }
-  return keys;
+    const isOwn = job !== null && jobValueKey(job.queue, "") === prefix;
+    return isOwn ? { key, recordKey: recordKeyOf(job.queue, job.id) } : [];
+  });
+  // Each read may wait for a slice of the migration, so all keys share one.
+  const records = await localRows(
+    replica,
+    named.map(({ recordKey }) => recordKey),
+  );
+  if ("ok" in records) return records;
+  return new Set(named.flatMap(({ key }, at) => (records[at] ? key : [])));
 }
 
 const foreignPlace = badRequest(

@@ -6,16 +6,25 @@
 import { duePrefix, jobValueKey } from "../commands/job-rows.ts";
 import { afterKey, compareKeys, prefixRange, type KeyRange } from "../commands/key-range.ts";
 import type { Row } from "../commands/row.ts";
-import { mergeRows, type RowChange, type RowReader, type ScanOptions } from "../rows/rows.ts";
+import {
+  mergeRows,
+  type RowChange,
+  type RowReader,
+  type ScanOptions,
+  type UnchangedKey,
+} from "../rows/rows.ts";
 import { jobInRecord, recordKeyOf } from "./job-record.ts";
 import { queueListKey, queueListPrefix } from "./job-table.ts";
 import { queueOfPrefix, statesIn, valueRowOf } from "./job-view.ts";
 import { StoredJobs } from "./stored-jobs.ts";
 
+/** A key of a record, or the key of a value that is still stored as a key. */
+type JobKey = RowChange | UnchangedKey;
+
 /** Rows in the order of their keys. */
 interface Run {
-  readonly rest: Iterator<RowChange>;
-  readonly head: RowChange;
+  readonly rest: Iterator<JobKey>;
+  readonly head: JobKey;
 }
 
 /** Null if the range has no key with the prefix. */
@@ -55,15 +64,15 @@ export class JobListing implements RowReader {
   }
 
   /** The keys of two queues can alternate only if one name begins with the other. So few runs are open at a time. */
-  *#jobsIn(range: KeyRange, options: ScanOptions): Generator<RowChange> {
+  *#jobsIn(range: KeyRange, options: ScanOptions): Generator<JobKey> {
     const runs: Run[] = [];
-    const add = (rest: Iterator<RowChange>): void => {
+    const add = (rest: Iterator<JobKey>): void => {
       const next = rest.next();
       if (next.done === true) return;
       runs.push({ rest, head: next.value });
       runs.sort((a, b) => compareKeys(b.head[0], a.head[0]));
     };
-    function* before(end: string): Generator<RowChange> {
+    function* before(end: string): Generator<JobKey> {
       for (let run; (run = runs.at(-1)) && compareKeys(run.head[0], end) < 0; add(run.rest)) {
         runs.pop();
         yield run.head;
@@ -88,7 +97,7 @@ export class JobListing implements RowReader {
     );
   }
 
-  *#keysOf(queue: string, range: KeyRange, options: ScanOptions): Generator<RowChange> {
+  *#keysOf(queue: string, range: KeyRange, options: ScanOptions): Generator<JobKey> {
     const valuePrefix = jobValueKey(queue, "");
     const [states, values] = [partOf(range, duePrefix(queue)), partOf(range, valuePrefix)];
     if (states !== null || values !== null) this.#beforeQueue?.(queue);
@@ -99,10 +108,11 @@ export class JobListing implements RowReader {
       key.startsWith(valuePrefix) ? records.start + key.slice(valuePrefix.length) : records.end,
     ) as [string, string];
     for (const row of this.#rows.scan({ start, end }, { reverse: false, keysOnly: false })) {
-      const job = jobInRecord(queue, row);
-      if (job === null) continue;
-      const value = valueRowOf(this.#stored, job, !options.keysOnly);
-      yield [value.key, value];
+      const [key, job] = [
+        valuePrefix + row.key.slice(records.start.length),
+        jobInRecord(queue, row),
+      ];
+      yield job === null ? [key] : [key, valueRowOf(this.#stored, job, !options.keysOnly)];
     }
   }
 }
