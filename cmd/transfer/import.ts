@@ -36,6 +36,7 @@ import { requireValues } from "./flag-values.ts";
 import { JobWriter } from "./jobs.ts";
 import { jsonRecords, type InputRecord, type LineOptions } from "./json-records.ts";
 import type { DataTarget } from "../../node/config/endpoints.ts";
+import { PartedFamilies } from "./parted-families.ts";
 import { patientStore } from "./patient-store.ts";
 import { PendingCallWriter } from "./pending-calls.ts";
 import { TransferProgress } from "../remote/transfer-progress.ts";
@@ -291,6 +292,13 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
     );
   const queues = store && new TargetQueues(store, { readsReceipts: !flags.again });
   const repeats = store && queues && new Repeats(store, queues, flags);
+  const families = queues && new PartedFamilies(queues, renamesOf(flags));
+  /** The checks that compare a key of the input with the cluster. */
+  const checkKey = async (put: Exported | StreamPart): Promise<void> => {
+    if ("kvStream" in put) return;
+    await repeats?.check(put);
+    await families?.check(put);
+  };
   const keys = store && new BatchWriter(store, layout, { existing: existingOf(flags) });
   const jobs =
     store &&
@@ -336,7 +344,7 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
       `checking ${progressText(check.recordCount, check.source.bytesRead, size)}`;
     try {
       await check.read(async (put) => {
-        if (!("kvStream" in put)) await repeats?.check(put);
+        await checkKey(put);
         progress.show(text);
       });
       await accept(check);
@@ -355,7 +363,7 @@ async function importText(input: Input, target: DataTarget): Promise<never> {
   try {
     await pass.read(async (put, line) => {
       if (!isDry) pass.requireFit();
-      if (size === null && !("kvStream" in put)) await repeats?.check(put);
+      if (size === null) await checkKey(put);
       if (line === null) checked.push(put);
       else await add(put, line);
       progress.show(() => progressText(writer.count, pass.source.bytesRead, size ?? 0));

@@ -95,9 +95,14 @@ export class QueueRenames {
     return [...this.names.keys()].filter((name) => !this.#used.has(name));
   }
 
+  /** `queue` is a name after the renames. */
+  oldNameOf(queue: string): string {
+    return [...this.names].find(([, to]) => to === queue)?.[0] ?? queue;
+  }
+
   /** The flag that gives a queue a whole shard key. `queue` is its name after the renames. */
   flagFor(queue: string): string {
-    const [old = queue] = [...this.names].find(([, to]) => to === queue) ?? [];
+    const old = this.oldNameOf(queue);
     const text = shellWord(`${old}={${queue.replaceAll(/[{}=]/g, "-")}}`);
     return `--rename-queue${old.startsWith("-") ? "=" : " "}${text}`;
   }

@@ -11,6 +11,7 @@ import {
   receiptPrefix,
 } from "../../server/state/commands/job-rows.ts";
 import { laneOfState } from "../../server/state/jobs/job-groups.ts";
+import { jobStateIn } from "../../server/state/jobs/job-state.ts";
 import { heldIdOf, stemOfId } from "../../server/state/jobs/reused-ids.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused } from "./batches.ts";
@@ -26,6 +27,8 @@ export interface QueueContent {
   readonly ids: Set<string>;
   /** The lanes of the groups that have unfinished jobs. */
   readonly jobGroupLanes: ReadonlySet<string>;
+  /** For the id of each child, the queue of its parent. */
+  readonly parentQueues: ReadonlyMap<string, string>;
 }
 
 export interface KnownIds {
@@ -50,13 +53,16 @@ export class TargetQueues {
   /** Reads the queue as it is now. Throws a `StoreRefused`. */
   async contentOf(queue: string): Promise<QueueContent> {
     const [ids, jobGroupLanes] = [new Set<string>(), new Set<string>()];
+    const parentQueues = new Map<string, string>();
     for await (const { key, value } of this.#rowsBelow(duePrefix(queue), { keysOnly: false })) {
       const id = jobOfKey(key)?.id ?? "";
       ids.add(id).add(heldIdOf(queue, id, value));
       const lane = laneOfState(value);
       if (lane !== null) jobGroupLanes.add(lane);
+      const { parent } = jobStateIn(value);
+      if (parent) parentQueues.set(id, parent.queue);
     }
-    return { ids, jobGroupLanes };
+    return { ids, jobGroupLanes, parentQueues };
   }
 
   /**

@@ -74,10 +74,35 @@ scenario("the copy of a parent cancels the copies of its children", async (scope
   await cancelSteps(kv, ["p", "c"]);
   await imported(scope, input, "--rename-queue first/p={f}p --rename-queue first/c={f}c");
   await cancelSteps(kv.keyspace("shop"), ["{f}p", "{f}c"]);
-  // The child exists, so the import skips it. It still belongs to the first parent.
-  await copy("--rename-queue first/p=alone --if-absent");
-  assert.is(await kv.jobs("alone").cancel("parent"), true);
-  await check(kv);
+  await check(kv, ["first/p", "first/c"]);
+});
+
+scenario("beside the original, a parent and its children are renamed together", async (scope) => {
+  using kv = client();
+  const check = await fillSteps(kv, ["{two}p", "{two}c"]);
+  const input = await exported(scope, "{two}");
+  const copy = (flags: string) => outcomeAt(scope, cluster(), `import ${flags}`, { input });
+  for (const flags of ["--rename-queue {two}p={two}p2", "--rename-queue {two}c={two}c2"]) {
+    assert.match(await copy(flags), /^1 .*\{two\}p.* children in .*\{two\}c.*rename both queues/);
+    assert.is(await exported(scope, flags.split("=")[1] ?? ""), "");
+  }
+  await check(kv, ["{two}p", "{two}c"]);
+  const unfit = input.replaceAll("{two}c", "unfit");
+  for (const keyspace of ["shop", "deep"]) {
+    const flags = `import --keyspace ${keyspace} --rename-queue unfit={two}c`;
+    assert.match(await outcomeAt(scope, cluster(), flags, { input: unfit }), /^0 /);
+    await check(kv.keyspace(keyspace), ["{two}p", "{two}c"]);
+  }
+  // Without the original, one name may change, and the import may be repeated.
+  for (const names of [
+    ["{two}p2", "{two}c"],
+    ["{two}p", "{two}c2"],
+  ] as const) {
+    const flags = `--again --rename-queue {two}p=${names[0]} --rename-queue {two}c=${names[1]}`;
+    for (const queue of names) await kv.jobs(queue).delete();
+    for (let run = 0; run < 2; run++) assert.match(await copy(flags), /^0 /);
+    await check(kv, names);
+  }
 });
 
 scenario("a rename moves keysIfFailed, and no plain key", async (scope) => {
