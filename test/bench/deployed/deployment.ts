@@ -15,7 +15,7 @@ import { setDefaultCACertificates } from "node:tls";
 import { BenchCluster, kvExecutable } from "../cluster.ts";
 import { scratchDirectory } from "../h2load.ts";
 import type { Access } from "./access.ts";
-import { backupWithResults, storedResultCount, type KvVersion } from "./stored-results.ts";
+import { storedResultCount, writeBackup, type KvVersion } from "./stored-results.ts";
 
 export const deploymentFlags = {
   deployed: { type: "boolean", default: false },
@@ -50,7 +50,8 @@ export class Deployment {
   }
 
   async start(version: KvVersion, directories: readonly string[]): Promise<BenchCluster> {
-    const { file, token } = await backupWithResults(version, this.#resultCount);
+    const file = join(this.#directory, `backup-${randomUUID()}.sqlite`);
+    const token = await writeBackup(version, this.#resultCount, file);
     const tls = ["--tls-cert", this.certificateFile, "--tls-key", this.keyFile];
     const flags = [...tls, "--secret-file", this.#secretFile];
     const cluster = await BenchCluster.start(3, flags, version.executable, (shared, spec) => {

@@ -1,16 +1,13 @@
 /**
  * A backup with a token, and with the results that the client library's writes under this token have left.
  *
- * The fill takes longer than a measurement. So a single node does it, once for each executable, and the backup stays in
- * `node_modules/.cache`. The results expire about ten minutes after a restore. Until then no result is deleted, whereas
- * a cluster under steady load deletes one result for each new one.
+ * A single node does the fill. The results expire about ten minutes after it, because a restore counts the age of its data. So
+ * each cluster gets a new backup. Until then no result is deleted, whereas a cluster under steady load deletes one result for
+ * each new one.
  */
 
 import { execFileSync } from "node:child_process";
-import { createHash, randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { randomBytes } from "node:crypto";
 import { BenchCluster } from "../cluster.ts";
 import { bearerHeaders, originAt } from "./access.ts";
 import { loadLibrary } from "./library.ts";
@@ -26,7 +23,6 @@ interface Filling extends KvVersion {
   readonly token: string;
 }
 
-const cache = fileURLToPath(new URL("../../../node_modules/.cache/kv-bench", import.meta.url));
 const writesAtOnce = 1_000;
 /** The last 8 random bytes of an idempotency key of the library. */
 const randomPart = /[\da-f]{16}(?![\da-f])/;
@@ -63,7 +59,11 @@ async function storeResults({ client, origin, token }: Filling, count: number): 
 }
 
 /** Returns the token. */
-async function writeBackup(version: KvVersion, count: number, file: string): Promise<string> {
+export async function writeBackup(
+  version: KvVersion,
+  count: number,
+  file: string,
+): Promise<string> {
   const cluster = await BenchCluster.start(1, [], version.executable);
   try {
     const origin = originAt((await cluster.leader()).httpPort);
@@ -80,21 +80,6 @@ async function writeBackup(version: KvVersion, count: number, file: string): Pro
   } finally {
     cluster.end();
   }
-}
-
-export async function backupWithResults(
-  version: KvVersion,
-  count: number,
-): Promise<{ readonly file: string; readonly token: string }> {
-  const hash = createHash("sha256").update(readFileSync(version.executable));
-  const directory = join(cache, hash.update(`${count} ${version.client ?? ""}`).digest("hex"));
-  const [file, tokenFile] = [join(directory, "backup.sqlite"), join(directory, "token")];
-  if (!existsSync(tokenFile)) {
-    rmSync(directory, { recursive: true, force: true });
-    mkdirSync(directory, { recursive: true });
-    writeFileSync(tokenFile, await writeBackup(version, count, file));
-  }
-  return { file, token: readFileSync(tokenFile, "utf8") };
 }
 
 /** Counts the results that are kept for ten minutes. */
