@@ -5,7 +5,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MapRows } from "../../../lab/state/map-rows.ts";
 import { index } from "../../../server/raft/entry.ts";
-import { jobToken, jobValueKey, partsOfToken } from "../../../server/state/commands/job-rows.ts";
+import { jobToken, jobValueKey } from "../../../server/state/commands/job-rows.ts";
 import { prefixRange } from "../../../server/state/commands/key-range.ts";
 import { JobListing } from "../../../server/state/jobs/job-listing.ts";
 import { encodeRecord, newJob, recordKeyOf } from "../../../server/state/jobs/job-record.ts";
@@ -23,7 +23,7 @@ function migratingQueue() {
   put(queueListKey("q"), Buffer.alloc(0));
   for (const id of ids) {
     const [token, value] = [jobToken(1, id), Buffer.from(id)];
-    const place = { queue: "q", ...partsOfToken(token)! };
+    const place = { queue: "q", lane: "", dueMs: 1, ordinal: 0, id };
     const state = { token, stateBytes: Buffer.from('{"attempt":0}') };
     const job = newJob(place, state, { value, contentType: null }, { revision });
     put(recordKeyOf("q", id), isRecord(id) ? encodeRecord(job) : Buffer.from(token));
