@@ -261,11 +261,7 @@ class Simulation {
   }
 
   async #runUntil(isDone: () => boolean, what: () => string): Promise<void> {
-    const { limits, latencyMs, callsMax } = this.#options;
-    const catchingUpMs = healingCycleTrips * 2 * latencyMs * callsMax;
-    const bytesPerTick = Math.min(limits.snapshotChunkBytes, limits.snapshotTickBytes);
-    const sendingMs = (healingSnapshotBytes / bytesPerTick) * limits.tickMs;
-    const waitMs = healingTimeouts * limits.electionTimeoutMs + catchingUpMs + sendingMs;
+    const waitMs = this.#healingMs;
     let endMs = this.#time.nowMs + waitMs;
     while (!isDone()) {
       const isLate = this.#time.nowMs >= endMs - waitMs / 2;
@@ -280,6 +276,15 @@ class Simulation {
         this.#replaceLost();
       }
     }
+  }
+
+  /** The time within which a mended majority must do what is awaited. */
+  get #healingMs(): number {
+    const { limits, latencyMs, callsMax } = this.#options;
+    const catchingUpMs = healingCycleTrips * 2 * latencyMs * callsMax;
+    const bytesPerTick = Math.min(limits.snapshotChunkBytes, limits.snapshotTickBytes);
+    const sendingMs = (healingSnapshotBytes / bytesPerTick) * limits.tickMs;
+    return healingTimeouts * limits.electionTimeoutMs + catchingUpMs + sendingMs;
   }
 
   get #refusedCount(): number {
@@ -497,6 +502,7 @@ class Simulation {
   /**
    * A write through this node and a read of every key, however often they have to be asked: ever more
    * seldom, since a node that is sent a state needs a log that goes no further than this can follow.
+   * The pause is limited, so that a request follows each `endDoubt` before the time is over.
    */
   async #askUntilAnswered(process: SimProcess): Promise<void> {
     let waiting = 0;
@@ -508,7 +514,8 @@ class Simulation {
         else
           this.#time.at(this.#time.nowMs + pauseMs, () => {
             waiting--;
-            ask(key, kind, 2 * pauseMs + this.#options.limits.heartbeatMs);
+            const doubledMs = 2 * pauseMs + this.#options.limits.heartbeatMs;
+            ask(key, kind, Math.min(doubledMs, this.#healingMs / 2));
           });
       });
     };
