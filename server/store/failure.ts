@@ -232,3 +232,10 @@ export const invalidValue = (name: string, value: unknown, right: string): Failu
 export function notImplemented(detail: string, field: string): Failure {
   return { ok: false, code: "not_implemented", detail, field };
 }
+
+/** A long read ends with it. */
+export const abortedRead: Failure = {
+  ok: false,
+  code: "timeout",
+  detail: "the client has disconnected",
+};

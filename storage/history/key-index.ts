@@ -26,7 +26,7 @@ export type IndexBlocks = readonly (readonly [key: string, offset: number])[];
 export interface KeyIndex {
   find(key: string): IndexedKey | null;
   /** The keys in `range`, in order. */
-  scan(range: KeyRange, reverse: boolean): Iterable<IndexedKey>;
+  scan(range: KeyRange, reverse: boolean): Generator<IndexedKey, undefined>;
   placesOf(indexed: IndexedKey): Places;
 }
 
@@ -36,14 +36,18 @@ const blockLengthMax = 16 << 10;
 /** Maximum numbers of a key in its block. */
 const inlineNumbersMax = 16;
 
+/** An export scans once for each stream, while other clients write. Up to this many new keys are inserted faster than all are sorted. */
+const insertedKeysMax = 512;
+
 const surrogate = /[\ud800-\udfff]/;
 
 export class GrowingIndex implements KeyIndex {
   /** Most keys change once in a segment. Such a key has the position of its two numbers in `#firstPlaces`, and no array. */
   readonly #places = new Map<string, number | number[]>();
   readonly #firstPlaces: number[] = [];
-  /** All keys in order. Null if a key was added since they were sorted. */
+  /** All keys but `#added`, in order. Null if no scan has needed them since many keys were added. */
   #sorted: string[] | null = null;
+  readonly #added: string[] = [];
   changeCount = 0;
 
   add(key: string, revision: number, offset: number): void {
@@ -51,7 +55,7 @@ export class GrowingIndex implements KeyIndex {
     const places = this.#places.get(key);
     if (places === undefined) {
       this.#places.set(key, this.#firstPlaces.push(revision, offset) - 2);
-      this.#sorted = null;
+      if (this.#sorted !== null && this.#added.push(key) > insertedKeysMax) this.#sorted = null;
     } else if (typeof places === "object") places.push(revision, offset);
     else this.#places.set(key, [...this.#listOf(places), revision, offset]);
   }
@@ -66,7 +70,7 @@ export class GrowingIndex implements KeyIndex {
     return places === undefined ? null : [key, this.#listOf(places)];
   }
 
-  *scan({ start, end }: KeyRange, reverse: boolean): Generator<IndexedKey> {
+  *scan({ start, end }: KeyRange, reverse: boolean): Generator<IndexedKey, undefined> {
     const keys = this.#keys;
     const [from, to] = [countBefore(keys, start, itself), countBefore(keys, end, itself)];
     for (let at = reverse ? to - 1 : from; at >= from && at < to; at += reverse ? -1 : 1) {
@@ -102,7 +106,11 @@ export class GrowingIndex implements KeyIndex {
   }
 
   get #keys(): string[] {
-    if (this.#sorted !== null) return this.#sorted;
+    const added = this.#added.splice(0);
+    if (this.#sorted !== null) {
+      for (const key of added) this.#sorted.splice(countBefore(this.#sorted, key, itself), 0, key);
+      return this.#sorted;
+    }
     const keys = Array.from(this.#places.keys());
     // The built-in order is several times faster, and differs only for surrogates.
     this.#sorted = keys.some((key) => surrogate.test(key)) ? keys.sort(compareKeys) : keys.sort();
@@ -127,7 +135,7 @@ export class StoredIndex implements KeyIndex {
     return found?.[0] === key ? found : null;
   }
 
-  *scan({ start, end }: KeyRange, reverse: boolean): Generator<IndexedKey> {
+  *scan({ start, end }: KeyRange, reverse: boolean): Generator<IndexedKey, undefined> {
     const first = Math.max(0, this.#blockOf(start));
     const last = countBefore(this.#blocks, end, keyOf) - 1;
     for (let at = reverse ? last : first; at >= first && at <= last; at += reverse ? -1 : 1) {

@@ -1,6 +1,6 @@
 /** Answers the questions of `HistoryReader` from the segments and their indexes. */
 
-import { assert, must } from "../../server/base/assert.ts";
+import { must } from "../../server/base/assert.ts";
 import { index, type Index } from "../../server/raft/entry.ts";
 import { compareKeys, type KeyRange } from "../../server/state/commands/key-range.ts";
 import { noBytes, type Row } from "../../server/state/commands/row.ts";
@@ -11,7 +11,12 @@ import type {
   StoredChange,
 } from "../../server/state/history/port.ts";
 import type { ChangeType, KeyVersion } from "../../server/state/port/changes.ts";
-import type { ReadTimer, RowChange, ScanOptions } from "../../server/state/rows/rows.ts";
+import type {
+  ReadTimer,
+  RowChange,
+  ScanOptions,
+  UnchangedKey,
+} from "../../server/state/rows/rows.ts";
 import { firstWhere } from "../../server/state/commands/first-where.ts";
 import type { IndexedKey, Places } from "./key-index.ts";
 import { HistoryDamaged } from "./record-file.ts";
@@ -31,6 +36,8 @@ export interface ReadHistory {
 const rowEffort = 20;
 const segmentEffort = 20;
 const versionEffort = 2;
+/** Only the first segment has keys that have not changed since the revision, so its size limits their number. */
+const unchangedKeyEffort = 1 / 8;
 /** A batch of changes ends by time only after this many. */
 const batchChangesMin = 16;
 /** A scan must have effort left for its rows, however many segments it begins with. */
@@ -88,7 +95,11 @@ export class SegmentReader implements HistoryReader {
   }
 
   /** Merges the keys of all later segments. The oldest segment with a later change of a key has the answer for it. */
-  *rowsAt(revision: Index, range: KeyRange, options: ScanOptions): Generator<RowChange> {
+  *rowsAt(
+    revision: Index,
+    range: KeyRange,
+    options: ScanOptions,
+  ): Generator<RowChange | UnchangedKey> {
     const { reverse, keysOnly, effort } = options;
     const sign = reverse ? -1 : 1;
     const segments = this.#segmentsAfter(revision);
@@ -96,7 +107,7 @@ export class SegmentReader implements HistoryReader {
     try {
       let cursors = segments.map((segment): Cursor => {
         effort?.timer?.check(segmentEffort);
-        const keys = changedAfter(segment, segment.index.scan(range, reverse), revision);
+        const keys = segment.index.scan(range, reverse);
         return { segment, keys, next: keys.next().value };
       });
       while ((cursors = cursors.filter(({ next }) => next !== undefined)).length > 0) {
@@ -108,7 +119,11 @@ export class SegmentReader implements HistoryReader {
           if (row === undefined) row = this.#rowIn(cursor.segment, cursor.next, revision);
           cursor.next = cursor.keys.next().value;
         }
-        assert(row !== undefined, "the key has changed after the revision");
+        if (row === undefined) {
+          effort?.timer?.allow(unchangedKeyEffort);
+          yield [key];
+          continue;
+        }
         effort?.spend(rowEffort + cursors.length / 8 + (row?.value.byteLength ?? 0) / 1_024);
         yield [key, row !== null && keysOnly ? { ...row, value: noBytes } : row];
       }
@@ -228,18 +243,6 @@ export class SegmentReader implements HistoryReader {
     const row = offset === undefined ? null : holder.file.readRow(offset).row;
     if (row?.revision === revision) return row;
     throw new HistoryDamaged(segment.file.path, `the row of revision ${revision} is missing`);
-  }
-}
-
-/** The `keys` of a segment that have a change after `revision`. */
-function* changedAfter(
-  { after, index: keyIndex }: HistorySegment,
-  keys: Iterable<IndexedKey>,
-  revision: Index,
-): Generator<IndexedKey, undefined> {
-  for (const indexed of keys) {
-    if (after >= revision || after + (keyIndex.placesOf(indexed).at(-2) as number) > revision)
-      yield indexed;
   }
 }
 

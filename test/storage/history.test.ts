@@ -479,4 +479,15 @@ test("a shortage that comes and goes causes one warning a minute", () => {
   assert.is(scene.warnings.length, 2);
 });
 
+test("a read between writes of new keys has all keys in their order", () => {
+  const scene = new HistoryScene({ historySegmentChanges: 10_000 });
+  const first = scene.put("k", "v");
+  for (const count of [1, 3, 600, 2]) {
+    for (let at = 0; at < count; at++) scene.put(`${at % 2 ? "a" : "\uffff"}${count}/${at}`, "v");
+    scene.put(`😀${count}`, "v");
+    for (const revision of [first, scene.revision - 1, scene.revision])
+      assert.ok(scene.checkList(revision) && scene.checkList(revision, { reverse: true }));
+  }
+});
+
 test.run();

@@ -30,7 +30,7 @@ import {
   streamRowsPrefix,
   type StreamHead,
 } from "../../state/streams/stream-rows.ts";
-import { badRequest } from "../../store/failure.ts";
+import { abortedRead, badRequest } from "../../store/failure.ts";
 import {
   documented,
   namedObject,
@@ -98,6 +98,9 @@ const readFields = {
 
 const errors = { 410: "The history begins after `revision`." };
 
+/** A client that has closed its direction of the connection may still read, so it gets this many streams at a revision. */
+const shortListMax = 100;
+
 export const listStreams = operation({
   id: "listStreams",
   summary: "Lists streams in the order of their names",
@@ -122,14 +125,15 @@ export const listStreams = operation({
   shardBy: ({ name, prefix = "" }) =>
     name === undefined ? { selection: { prefix } } : { key: name },
   overShards: mergedItems("streams", ({ name }: ListedStream) => name),
-  async run({ store }, asked) {
+  async run({ store }, asked, { requester }) {
     const part = listedPartOf(asked);
     if (!part.ok) return part;
     const { prefix, after, limit } = part;
     if (prefix.includes("\0")) return badRequest("`prefix` has a NUL; remove it", "prefix");
     if (asked.name !== undefined && (asked.prefix ?? asked.cursor) !== undefined)
       return badRequest("`name` excludes `prefix` and `cursor`; give one of them", "name");
-    const options = readOptionsIn(asked);
+    const signal = requester.disconnectSignal();
+    const options = { ...readOptionsIn(asked), signal };
     const selection =
       asked.name === undefined
         ? { prefix: streamRowsPrefix + prefix, delimiter: "\0" }
@@ -148,7 +152,8 @@ export const listStreams = operation({
     const asRecent = { level: "local", minRevision: revision } as const;
     const ofHeads = asked.revision === undefined ? asRecent : { ...asRecent, revision };
     const streams: ListedStream[] = [];
-    for (const name of keys.flatMap((key) => streamOfKey(key) ?? [])) {
+    for (const [at, name] of keys.flatMap((key) => streamOfKey(key) ?? []).entries()) {
+      if (at >= shortListMax && asked.revision !== undefined && signal.aborted) return abortedRead;
       const found = await store.get(headKey(name), ofHeads);
       if (!found.ok) return found;
       const head = headOf(found.row);

@@ -29,7 +29,7 @@ import {
   type ReadMeta,
   type ReadOptions,
 } from "../../store/options.ts";
-import { badRequest, type Failure, type Result } from "../../store/failure.ts";
+import { abortedRead, badRequest, type Failure, type Result } from "../../store/failure.ts";
 import type { ReadMeter, RoomWait } from "../../budget/response-budget.ts";
 import type { CountAnswer, GetAnswer, KeyHistoryAnswer, ListAnswer } from "../../store/store.ts";
 import { historyBehind, lookUpAt, type PastReplica } from "./past-reads.ts";
@@ -73,7 +73,6 @@ const indexSlicesMax = 3;
 /** If a read has waited this long for its slot, large reads give way to the others. */
 const congestedMs = 250;
 const behindPauseMs = 10;
-const abortedRead: Failure = { ok: false, code: "timeout", detail: "the client has disconnected" };
 /** A query that reads nothing: no key has a NUL. */
 const nothing: Query = { type: "get", key: "\0" };
 

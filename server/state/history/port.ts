@@ -20,7 +20,7 @@ import type { Index } from "../../raft/entry.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
 import type { KeyVersion, RowChanged } from "../port/changes.ts";
-import type { ReadTimer, RowChange, ScanOptions } from "../rows/rows.ts";
+import type { ReadTimer, RowChange, ScanOptions, UnchangedKey } from "../rows/rows.ts";
 import type { HistoryCopies } from "./copy-port.ts";
 
 /** A place in the changes that one watcher gets. */
@@ -51,8 +51,15 @@ export interface StoredChange extends KeyVersion, RowChanged {
  * results are valid until the next entry is applied.
  */
 export interface HistoryReader {
-  /** The keys in `range` that have changed after `revision`, in the order of a scan, with their rows at `revision`. */
-  rowsAt(revision: Index, range: KeyRange, options: ScanOptions): Iterable<RowChange>;
+  /**
+   * The keys in `range` that have changed after `revision`, in the order of a scan, with their rows at `revision`.
+   * Unchanged keys may come between them, so that a short scan does not search the whole range for the next change.
+   */
+  rowsAt(
+    revision: Index,
+    range: KeyRange,
+    options: ScanOptions,
+  ): Iterable<RowChange | UnchangedKey>;
   /** The row of `key` at `revision`. Undefined if the key has not changed since. */
   rowAt(revision: Index, key: string, timer?: ReadTimer): Row | null | undefined;
   /** The changes of `key` after the floor and up to `revision`, the newest first. */

@@ -1,0 +1,71 @@
+/** The cost of a list of streams at a revision, as an export reads it. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { streamOperation } from "../../../../server/state/commands/stream.ts";
+import { GrowingIndex } from "../../../../storage/history/key-index.ts";
+import { appOf } from "../../raw-http.ts";
+import { TestStore } from "../../test-store.ts";
+
+/** Returns the revision too. */
+async function storeWithStreams(count: number) {
+  const store = new TestStore();
+  let revision = 0;
+  for (let first = 0; first < count; first += 30) {
+    const then = Array.from({ length: 30 }, (_, at) => ({
+      ...streamOperation(`s${first + at}`, "create"),
+      value: Uint8Array.of(1),
+    }));
+    const done = await store.transact({ op: "transaction", conditions: [], then, otherwise: [] });
+    if (!done.ok) throw new Error(done.detail);
+    revision = done.revision;
+  }
+  return { store, revision };
+}
+
+async function listed(store: TestStore, query: string, signal = new AbortController().signal) {
+  const request = new Request(`http://localhost/v1/streams?${query}`, {
+    headers: { host: "localhost" },
+  });
+  const requester = { disconnectSignal: () => signal };
+  const response = await appOf(store).fetch(request, { requester });
+  return (await response.json()) as { readonly streams?: unknown[]; readonly code?: string };
+}
+
+/** The number of keys that a list of all streams looks up in the history. */
+async function effortOfList(count: number): Promise<number> {
+  const { store, revision } = await storeWithStreams(count);
+  const { prototype } = GrowingIndex;
+  const find = Reflect.get(prototype, "find");
+  let effort = 0;
+  prototype.find = function (key) {
+    effort++;
+    return find.call(this, key);
+  };
+  try {
+    assert.is((await listed(store, `revision=${revision}`)).streams?.length, count);
+  } finally {
+    prototype.find = find;
+  }
+  return effort;
+}
+
+test("ten times as many streams cost at most twelve times as much", async () => {
+  const [few, many] = [await effortOfList(30), await effortOfList(300)];
+  assert.ok(few > 0 && many <= 12 * few, `${few} and ${many} keys`);
+});
+
+test("a long list at a revision ends when its client has gone", async () => {
+  const { store, revision } = await storeWithStreams(300);
+  const get = store.get.bind(store);
+  let reads = 0;
+  store.get = (...asked) => (reads++, get(...asked));
+  const gone = AbortSignal.abort();
+  assert.is((await listed(store, `revision=${revision}`, gone)).code, "timeout");
+  assert.ok(reads <= 100, `${reads} reads`);
+  // A client that has only closed its direction of the connection still gets a short list, and the newest streams.
+  assert.is((await listed(store, `revision=${revision}&limit=10`, gone)).streams?.length, 10);
+  assert.is((await listed(store, "", gone)).streams?.length, 300);
+});
+
+test.run();
