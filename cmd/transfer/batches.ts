@@ -1,4 +1,8 @@
-/** Collects keys and stores them: in one batch of calls for each shard, or with `--replace` and without shards in transactions. */
+/**
+ * Collects keys and stores them: in one batch of calls for each shard, or with `--replace` and without shards in transactions.
+ *
+ * The indexes of the target limit the elements in one log entry, so a batch that is rejected as too large is sent in parts.
+ */
 
 import { Buffer } from "node:buffer";
 import { shardOfKey, type ShardLayout } from "../../client/wire/shard-key.ts";
@@ -163,17 +167,30 @@ export class BatchWriter implements Batches {
   async #sendIfAbsent(puts: readonly Exported[]): Promise<Stored> {
     const [put] = puts;
     // A single value may be too large for a batch of calls.
-    return put !== undefined && puts.length === 1
-      ? inTransaction(this.#store, puts, [{ key: put.key, exists: false }])
-      : inCalls(this.#store, puts, "*");
+    if (put !== undefined && puts.length === 1)
+      return inTransaction(this.#store, puts, [{ key: put.key, exists: false }]);
+    // A later value of a key must not take the place of its first one, if that has to be sent again.
+    const byKey = [...Map.groupBy(puts, ({ key }) => key).values()];
+    const stored = await inCalls(
+      this.#store,
+      byKey.flatMap((all) => all.slice(0, 1)),
+      "*",
+    );
+    if (!stored.ok) return stored;
+    return { ok: true, skipped: [...stored.skipped, ...byKey.flatMap((all) => all.slice(1))] };
   }
 
   async #send(puts: readonly Exported[]): Promise<Stored> {
     if (this.#layout !== null && puts.length > 1) return inCalls(this.#store, puts);
     const body = plainBatchOf(puts);
-    if (body === null) return inTransaction(this.#store, puts);
-    const sent = await this.#store.send({ method: "POST", path: "/v1/batch", body }, {});
-    return sent.ok ? { ok: true, skipped: [] } : sent;
+    const sent = await (body === null
+      ? inTransaction(this.#store, puts)
+      : this.#store.send({ method: "POST", path: "/v1/batch", body }, {}));
+    if (sent.ok) return { ok: true, skipped: [] };
+    if (sent.code !== "too_large" || puts.length === 1) return sent;
+    const half = puts.length >> 1;
+    const first = await this.#send(puts.slice(0, half));
+    return first.ok ? this.#send(puts.slice(half)) : first;
   }
 }
 
@@ -248,9 +265,19 @@ async function inCalls(
   const sent = await store.send({ method: "POST", path: "/v1/batch/calls", body }, {});
   if (!sent.ok) return sent;
   const results = JSON.parse(Buffer.from(sent.bytes).toString()) as (unknown[] | Failure)[];
-  const failures = results.filter((result): result is Failure => !Array.isArray(result));
-  const problem = failures.find(({ code }) => code !== "condition_failed");
-  return problem === undefined
-    ? { ok: true, skipped: puts.filter((_, at) => !Array.isArray(results[at])) }
-    : { ...badRequest(problem.detail), code: problem.code };
+  const failures = results.map((result) => (Array.isArray(result) ? null : result));
+  const skipped = puts.filter((_, at) => failures[at]?.code === "condition_failed");
+  const first = failures.findIndex((each) => each !== null && each.code !== "condition_failed");
+  const problem = failures[first];
+  if (!problem) return { ok: true, skipped };
+  // The first item has the whole log entry to itself.
+  if (problem.code !== "too_large" || first === 0)
+    return { ...badRequest(problem.detail), code: problem.code };
+  // Without a condition, the later items are repeated too, so that each key ends with its last value.
+  const isLeft = (at: number): boolean =>
+    ifNoneMatch === undefined ||
+    (failures[at] !== null && failures[at]?.code !== "condition_failed");
+  const left = puts.filter((_, at) => at >= first && isLeft(at));
+  const rest = await inCalls(store, left, ifNoneMatch);
+  return rest.ok ? { ok: true, skipped: [...skipped, ...rest.skipped] } : rest;
 }

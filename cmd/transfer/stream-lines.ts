@@ -29,17 +29,16 @@ const offset = v.pipe(
     return Math.max(start, at) <= chosenOffsetMax;
   }),
 );
-const durationMs = v.optional(countField(1, ttlMsMax));
 
 const startSchema = v.strictObject({
   kvStream: v.string(),
   first: offset,
   contentType: contentTypeField,
-  ttlMs: durationMs,
+  ttlMs: v.optional(countField(0, ttlMsMax)),
   expiresAtMs: v.optional(countField(dateMsMin, dateMsMax)),
   /** The time until `expiresAtMs` at the export, for `--hold-dates`. */
   expiresInMs: v.optional(countField()),
-  keepMs: durationMs,
+  keepMs: v.optional(countField(1, ttlMsMax)),
   owner: v.optional(v.pipe(v.string(), v.check(isOwner))),
   /** True for an open output, whose job follows in the export. */
   awaitsJob: v.optional(v.boolean()),

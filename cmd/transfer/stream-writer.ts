@@ -134,8 +134,8 @@ export class StreamWriter {
     await this.#push(current, { op: "createStream", stream, offset: first, ...settings }, first);
   }
 
-  #hasExpired({ expiresAtMs = Infinity }: StreamStart): boolean {
-    return expiresAtMs <= this.#options.wallMs();
+  #hasExpired({ expiresAtMs = Infinity, ttlMs }: StreamStart): boolean {
+    return ttlMs === 0 || expiresAtMs <= this.#options.wallMs();
   }
 
   async #append(current: Current, append: StreamAppend): Promise<void> {

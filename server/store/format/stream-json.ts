@@ -46,6 +46,8 @@ export const streamLabelForm: RegExp = new RegExp(`^[ -~]{1,${streamLabelBytesMa
 export const isOwner = (text: string, bytesMax = streamOwnerBytesMax): boolean =>
   text.length <= bytesMax && /^[ -~]+$/.test(text);
 
+const [space, openBracket] = [0x20, 0x5b];
+
 /**
  * The bytes that an append stores, or the problem of `body`. JSON is stored as the text of an array, so that its numbers keep their
  * digits, and `[]` stores nothing. Text must be whole characters, because an event cannot carry half of one.
@@ -55,9 +57,11 @@ export function storedMessages(contentType: string | null, body: Uint8Array): Ui
   if (isTextStream(type) && !isUtf8(body))
     return "is not UTF-8; append whole characters, or use another content type";
   if (body.length === 0 || !isJsonStream(type)) return body;
+  // The array around the messages does not count, because an import appends the stored form of a single message.
+  const isArray = body.find((byte) => byte > space) === openBracket;
   // Only the size of an append limits the number of its values.
-  if (excessIn(body, jsonDepthMax, Infinity) !== null)
-    return `is nested too deeply; use at most ${jsonDepthMax} levels of objects and arrays`;
+  if (excessIn(body, jsonDepthMax + (isArray ? 1 : 0), Infinity) !== null)
+    return `is nested too deeply; use at most ${jsonDepthMax} levels of objects and arrays in a message`;
   return arrayIn(body) ?? "is not valid JSON";
 }
 
