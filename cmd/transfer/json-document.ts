@@ -1,17 +1,26 @@
 /** Finds the records in one JSON document. */
 
 import { stringifyJson } from "../../client/wire/users-json.ts";
+import { counted } from "../../server/store/format/counted.ts";
 import { renderKey, shorten } from "../../server/store/format/terminal-text.ts";
 import {
   etcdRecords,
   plainAdvice,
+  storeResembling,
   undecodedWarning,
   wranglerEnd,
   wranglerRecords,
   type DocumentOptions,
 } from "./dumps.ts";
 import { InputProblem, keyNameOf, listed, shortened, type EntryNames } from "./entry.ts";
-import { isObject, memberNames, parseExactly, type RecordFields } from "./record-fields.ts";
+import { jsonMistakeIn } from "./json-mistake.ts";
+import {
+  isNumber,
+  isObject,
+  memberNames,
+  parseExactly,
+  type RecordFields,
+} from "./record-fields.ts";
 
 export interface JsonOptions extends DocumentOptions {
   readonly names: EntryNames;
@@ -27,7 +36,7 @@ export function documentRecords(whole: string, options: JsonOptions): readonly R
   const document = parseExactly(text);
   if (document === undefined) {
     const advice = "use one JSON document, or one object on each line";
-    throw new InputProblem(null, `is not valid JSON (${whyInvalid(text)}); ${advice}`);
+    throw new InputProblem(null, `is not valid JSON: ${jsonMistakeIn(text)}; ${advice}`);
   }
   if (Array.isArray(document)) return objectsIn(document);
   if (!isObject(document)) throw new InputProblem(null, "is neither a JSON object nor a list");
@@ -38,19 +47,28 @@ export function documentRecords(whole: string, options: JsonOptions): readonly R
     answerRecords(document, options) ??
     (isNamed ? null : wranglerRecords(document, { ...options, hasEnd }));
   if (found !== null) return found;
-  if (Object.hasOwn(document, keyNameOf(names))) return [document];
+  if (isLoneRecord(document, names)) return [document];
+  const { key } = document;
+  if (!isNamed && (typeof key === "string" || isNumber(key))) throw ambiguousObject(document);
   const inner = innerRecords(document, options);
   if (inner !== null) return inner;
   return isNamed ? [document] : memberRecords(document, text, options);
 }
 
-function whyInvalid(text: string): string {
-  try {
-    JSON.parse(text);
-    return "";
-  } catch (error) {
-    return (error as Error).message;
-  }
+/** Whether an object that is alone in its file is a record. With only a member `key`, it may be an object of keys and values. */
+export function isLoneRecord(object: RecordFields, names: EntryNames): boolean {
+  if (!Object.hasOwn(object, keyNameOf(names))) return false;
+  const hasValue = "value" in object || "valueBase64" in object;
+  return hasValue || (names.key ?? names.value) !== undefined || storeResembling(object) !== null;
+}
+
+function ambiguousObject(object: RecordFields): InputProblem {
+  const keys = counted(Object.keys(object).length, "key", "keys");
+  return new InputProblem(
+    null,
+    `may be one record or ${keys}, because it has a field "key" and no "value"; add --key key to store one record, ` +
+      "or store each field as a key after jq -c 'to_entries[]'",
+  );
 }
 
 function objectsIn(list: readonly unknown[]): readonly RecordFields[] {
@@ -158,5 +176,10 @@ function memberRecords(
 ): readonly RecordFields[] {
   const { value = "value" } = names;
   if (value !== "value") note("--value has no effect on an object of keys and values");
-  return Array.from(memberNames(text), (key) => ({ key, [value]: document[key] }));
+  // In a record, null stands for a missing value.
+  return Array.from(memberNames(text), (key) =>
+    document[key] === null
+      ? { key, contentType: "application/json", [value]: "null" }
+      : { key, [value]: document[key] },
+  );
 }

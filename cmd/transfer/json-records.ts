@@ -10,7 +10,7 @@ import { atLine, BrokenEnd, InputProblem, keyNameOf, shortened } from "./entry.t
 import { hasBoundary } from "./export-boundaries.ts";
 import { isObject, parseExactly, type RecordFields } from "./record-fields.ts";
 import { isStreamLine } from "./stream-lines.ts";
-import { answerRecords, documentRecords, type JsonOptions } from "./json-document.ts";
+import { answerRecords, documentRecords, isLoneRecord, type JsonOptions } from "./json-document.ts";
 
 /** A record of the input, with the lines that it takes. */
 export interface InputRecord {
@@ -87,7 +87,7 @@ export async function* jsonRecords(
   const isSingle = second === undefined || second.text === wranglerEnd.trim();
   const objects = isList ? [] : start.map(({ text }) => parseExactly(text)).filter(isObject);
   const isRecord = (object: RecordFields): boolean =>
-    Object.hasOwn(object, keyNameOf(names)) || hasBoundary(object) || isStreamLine(object);
+    isLoneRecord(object, names) || hasBoundary(object) || isStreamLine(object);
   const mayBeExport = exportStarts.some((each) =>
     each.startsWith(first.text.slice(0, each.length)),
   );
@@ -145,16 +145,20 @@ function recordsIn({ number, text }: Line, options: JsonOptions): InputRecord[] 
   }));
 }
 
+/** It keeps the blank lines, so that a message can name a line. */
 async function joined(start: readonly Line[], more: AsyncIterable<Line>): Promise<string> {
-  const texts = start.map(({ text }) => text);
-  let length = 0;
-  for await (const { text } of more) {
-    texts.push(text);
-    length += text.length;
+  const texts: string[] = [];
+  let [length, last] = [0, 1];
+  const add = ({ number, text }: Line): void => {
+    length += number - last + text.length;
     if (length > documentLengthMax) {
       const what = `is one JSON document with more than ${documentLengthMax} characters`;
       throw new InputProblem(null, `${what}; ${linesAdvice}`);
     }
-  }
-  return texts.join("\n");
+    texts.push("\n".repeat(number - last) + text);
+    last = number;
+  };
+  start.forEach(add);
+  for await (const line of more) add(line);
+  return texts.join("");
 }

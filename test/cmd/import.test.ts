@@ -98,6 +98,50 @@ test("JSON is understood as lines, as a list, as an object, and as a listing of 
   }
 });
 
+test("null in an object of keys and values is stored as JSON", async () => {
+  const { puts } = await readImport('{"name":"shop","license":null}');
+  assert.equal(
+    puts.map(({ key, value, contentType }) => [key, Buffer.from(value).toString(), contentType]),
+    [
+      ["name", "shop", "text/plain; charset=utf-8"],
+      ["license", "null", "application/json"],
+    ],
+  );
+});
+
+test("a lone object with a member `key` and without a value is refused, unless it is clear", async () => {
+  const settings = { name: "shop", key: "abc123", port: 80 };
+  for (const input of [JSON.stringify(settings), JSON.stringify(settings, null, 2)]) {
+    assert.match(await importProblem(input), /^ may be one record or 3 keys.*--key key.*jq/);
+    assert.is(await importedPairs(input, { key: "key" }), 'abc123={"name":"shop","port":80}');
+    assert.is(await importedPairs(input, { value: "port" }), "abc123=80");
+  }
+  const clear: [input: string, pairs: string][] = [
+    ['{"key":"a","value":"1"}', "a=1"],
+    ['{"key":"a","valueBase64":"MQ=="}', "a=1"],
+    ['[{"key":"a","n":1}]', 'a={"n":1}'],
+    ['{"key":"a","n":1}\n{"key":"b","n":2}', 'a={"n":1} b={"n":2}'],
+    ['{"key":"YQ==","create_revision":1,"mod_revision":1,"version":1}', "a="],
+    ['{"key":{"path":"a"},"port":80}', 'key={"path":"a"} port=80'],
+  ];
+  for (const [input, pairs] of clear) assert.is(await importedPairs(input), pairs);
+});
+
+test("the mistake in a JSON document is named with its line", async () => {
+  const wrong: [input: string, says: string][] = [
+    ['{\n  "a": 1,\n\n  "b": 2,\n}\n', "line 4 has a comma before }"],
+    ['\r\n[\r\n{"key":"a","value":"],"},\r\n]', "line 3 has a comma before ]"],
+    ['{\n"a": [1, {}, []]\n"b": 2\n}', 'line 3 cannot continue with "b": 2;'],
+    ["{\n// note\n}", "line 2 cannot continue with // note;"],
+    ['{\n"a": "x\\qy"}', 'line 2 cannot continue with "x\\qy"};'],
+    ['{\n"a": 1\n]', "line 3 cannot continue with ];"],
+    ["{\n}\n{\n}", "line 3 cannot continue with {;"],
+    ['{\n"a": [-1.5e3, true,\nnull', "it ends early, in line 3"],
+  ];
+  for (const [input, says] of wrong)
+    assert.match(await importProblem(input), ` is not valid JSON: ${says}`);
+});
+
 test("a table without a column for the value gives objects", async () => {
   const { puts, notes } = await readImport("id,name,city\n7,Ada,London\n", { key: "id" });
   assert.is(Buffer.from(puts[0]?.value ?? []).toString(), '{"name":"Ada","city":"London"}');
@@ -276,7 +320,6 @@ test("wrong input is refused with its line", async () => {
       '[{"key":"a","value":1},{"key":"b"}]',
       /^ has no value in "value".*; see record 2: \{"key":"b"\}$/,
     ],
-    ['{"a":1,"b":null}', /^ has no value in "value".*; see record 2: \{"key":"b","value":null\}$/],
     ["id,name\n1,Ada", /^ has no column "key".*--key NAME.*id,name/],
     ["key,value\na,1\nb,2,3", /^3 has 3 cells for 2 columns/],
     ["key,value,note\na,1", /^2 has 2 cells for 3 columns; add the others/],
