@@ -17,7 +17,7 @@ import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { NodeDisk } from "../../storage/disk/node-disk.ts";
 import { loadSqlite } from "../../storage/sqlite/open.ts";
 import { SqliteError } from "../../storage/sqlite/port.ts";
-import { syncDirectory } from "../../storage/disk/directory-sync.ts";
+import { syncNamesIn } from "../process/synced-names.ts";
 import { StateDamaged } from "../../storage/tables/state-damaged.ts";
 import { UsageError, exitCodes, StartError, type Report } from "../../node/process/exit.ts";
 import { failureOf } from "../../node/outbound/answers.ts";
@@ -109,7 +109,7 @@ export async function toBackupFile(
     // Another process may have created the file in the meantime.
     if (replaces) renameSync(temporary, path);
     else renameWithoutReplacing(temporary, path);
-    syncDirectory(dirname(path));
+    syncNamesIn(dirname(path));
     return { lines: [`${path}: ${summary}`, ...more], code: exitCodes.done };
   }, dirname(path)).catch((error: unknown) => {
     throw explainError(error, path);

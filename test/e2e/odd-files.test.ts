@@ -1,7 +1,9 @@
 /** A node whose files are on an unusual file system, or are changed by another program. */
 
+import { execFile } from "node:child_process";
 import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
+import { promisify } from "node:util";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { skipped } from "../harness/skipped.ts";
@@ -46,6 +48,28 @@ scenario(
     assert.not.match(node.process.stderr, "cannot sync");
   },
 );
+
+scenario("a backup into a directory that cannot be synced says so", async (scope) => {
+  const why = whyNoInjection();
+  if (why !== null) return skipped(why);
+  const cluster = await Cluster.start(scope, { size: 1 });
+  const directory = scope.temporaryDirectory();
+  const backUp = async (name: string, wrapper: readonly string[]): Promise<string> => {
+    const endpoints = `--endpoints=127.0.0.1:${cluster.node(1).httpPort}`;
+    const [program = "", ...words] = [
+      ...wrapper,
+      ...commandLineOf("executable"),
+      ...["backup", `${directory}/${name}`, endpoints],
+    ];
+    return (await promisify(execFile)(program, words)).stderr;
+  };
+  const injection = ["-e", "trace=fsync", "-e", "inject=fsync:error=EINVAL", "-o", "/dev/null"];
+  assert.match(
+    await backUp("a.sqlite", ["strace", "-f", ...injection, "-P", directory]),
+    /^kv: warning: .*cannot sync directories, so a power loss/,
+  );
+  assert.is(await backUp("b.sqlite", []), "");
+});
 
 scenario(
   "a state file that is removed under a node: it ends, and has everything after a start",

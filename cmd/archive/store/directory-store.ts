@@ -17,7 +17,7 @@ import {
 } from "node:fs/promises";
 import { pipeline } from "node:stream/promises";
 import { dirname, join, resolve } from "node:path";
-import { syncDirectory } from "../../../storage/disk/directory-sync.ts";
+import { syncNamesIn } from "../../process/synced-names.ts";
 import { completeSync } from "../../../storage/disk/file-sync.ts";
 import { StoreError, StoreRefusal, type ObjectContent, type ObjectStore } from "./object-store.ts";
 import { isNoRoom } from "../../../storage/disk/no-room.ts";
@@ -90,7 +90,7 @@ export class DirectoryStore implements ObjectStore {
       completeSync(temporary);
       await makeFolder(dirname(path));
       const isNew = await linkIfNew(temporary, path);
-      syncDirectory(dirname(path));
+      syncNamesIn(dirname(path));
       return isNew;
     } finally {
       // A failure here would hide the cause. `#removeAbandoned` deletes the file later.
@@ -136,7 +136,7 @@ async function makeFolder(path: string): Promise<void> {
   if ((await stat(path).catch(nullIfMissing)) !== null) return;
   await makeFolder(dirname(path));
   await mkdir(path, { mode: 0o700 }).catch(falseIfPresent);
-  syncDirectory(dirname(path));
+  syncNamesIn(dirname(path));
 }
 
 const linkIfNew = (from: string, to: string): Promise<boolean> =>
