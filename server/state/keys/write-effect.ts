@@ -11,6 +11,7 @@ import { decodeCommand } from "../commands/command-codec.ts";
 import type { CommandResult, OnceCommand, PlainCommand } from "../commands/command.ts";
 import { denoPrefix } from "../commands/deno-write.ts";
 import { JobOverlay } from "../jobs/job-overlay.ts";
+import { isRefill } from "../jobs/job-record.ts";
 import { JobView, stateRowOf } from "../jobs/job-view.ts";
 import { dueKey, jobValueKey } from "../commands/job-rows.ts";
 import { encodeResult } from "../commands/result-codec.ts";
@@ -208,7 +209,7 @@ class Trial {
   #writeKeysOfJobs(): void {
     const [overlay, revision] = [this.#overlay, this.#revision as Index];
     for (const [before, after] of (overlay.jobs as JobOverlay | undefined)?.changes ?? []) {
-      const isRefilled = before !== null && after !== null && after.value !== before.value;
+      const isRefilled = isRefill(before, after);
       if (before && !isRefilled) overlay.remove(dueKey(before.queue, before.token));
       if (after) overlay.put(stateRowOf(dueKey(after.queue, after.token), after), revision);
       const job = after ?? before;
