@@ -13,10 +13,11 @@ import {
   jobValueKey,
   receiptPrefix,
   receiptType,
+  scheduleLane,
 } from "../../state/commands/job-rows.ts";
 import type { Row } from "../../state/commands/row.ts";
 import { isJobState } from "../../state/jobs/job-migration.ts";
-import { recordKeyOf } from "../../state/jobs/job-record.ts";
+import { recordKeyOf, tokenInRecord } from "../../state/jobs/job-record.ts";
 import type { JobReplica } from "../../store/job-surroundings.ts";
 import { localRows } from "./local-rows.ts";
 import { operationsMax } from "../../state/commands/transaction.ts";
@@ -70,12 +71,12 @@ const partsOf = (name: string): Part[] =>
     ];
   });
 
-/** The keys among these rows that are the value of a job of the queue, which has a record or a hint. */
-async function valueKeysIn(
+/** The tokens of the jobs of the queue that have a record or a hint, by the keys of their values among these rows. */
+async function tokensByValueKey(
   replica: JobReplica,
   prefix: string,
   rows: readonly Row[],
-): Promise<Set<string> | Failure> {
+): Promise<Map<string, string> | Failure> {
   const named = rows.flatMap(({ key }) => {
     const job = jobOfValueKey(key);
     const isOwn = job !== null && jobValueKey(job.queue, "") === prefix;
@@ -87,7 +88,9 @@ async function valueKeysIn(
     named.map(({ recordKey }) => recordKey),
   );
   if ("ok" in records) return records;
-  return new Set(named.flatMap(({ key }, at) => (records[at] ? key : [])));
+  return new Map(
+    named.flatMap(({ key }, at) => (records[at] ? [[key, tokenInRecord(records[at])]] : [])),
+  );
 }
 
 const foreignPlace = badRequest(
@@ -113,6 +116,7 @@ export const deleteQueue = operation({
       more: v.boolean(),
       after: v.optional(v.string()),
       deleted: documented(natural, "The number of jobs and schedules in this part."),
+      schedules: optionalField(natural, "The number of schedules in `deleted`, if there are any."),
       revision: natural,
     }),
   ),
@@ -121,6 +125,7 @@ export const deleteQueue = operation({
     const first = parts.findIndex(({ prefix }) => after?.startsWith(prefix) ?? true);
     if (first < 0 || after?.includes("\0")) return foreignPlace;
     const keys: string[] = [];
+    const ofSchedules = new Set<string>();
     let [next, listedAt]: [string | undefined, number] = [undefined, 0];
     for (const { prefix, listing, keysOf } of parts.slice(first)) {
       // A state needs two operations, and only its value tells that it is one.
@@ -130,8 +135,9 @@ export const deleteQueue = operation({
       const place = { prefix, after: after !== prefix && after?.startsWith(prefix) ? after : null };
       const page = await store.list({ ...place, ...listing, earlyEnd: "anywhere", limit });
       if (!page.ok) return notApplied(page);
-      const values = await valueKeysIn(node.jobs.replica, prefix, page.rows);
+      const values = await tokensByValueKey(node.jobs.replica, prefix, page.rows);
       if ("ok" in values) return notApplied(values);
+      for (const [key, token] of values) if (token.startsWith(scheduleLane)) ofSchedules.add(key);
       keys.push(...page.rows.flatMap((row) => keysOf(row, (key) => values.has(key))));
       [next, listedAt] = [page.more ? (page.last ?? undefined) : undefined, page.revision];
     }
@@ -147,8 +153,10 @@ export const deleteQueue = operation({
     const deleted = then.filter(({ key }, at) => {
       const result = results[at];
       return jobOfValueKey(key) !== null && result?.op === "delete" && result.deleted > 0;
-    }).length;
-    return { ok: true, more: next !== undefined, after: next, deleted, revision };
+    });
+    const schedules = deleted.filter(({ key }) => ofSchedules.has(key)).length || undefined;
+    const counts = { deleted: deleted.length, schedules };
+    return { ok: true, more: next !== undefined, after: next, ...counts, revision };
   },
 });
 
@@ -159,19 +167,20 @@ export const deleteQueueCommand = ownCommand({
   words: ["queue"],
   isWrite: true,
   async run(store, { queue }, signal) {
-    let deleted = 0;
+    let [deleted, schedules] = [0, 0];
     for (let after: string | undefined; ;) {
       const done = await sendOperation(store, deleteQueue, { queue, after }, { signal });
       if (!done.ok)
         return after === undefined ? done : partlyApplied(done, "a part of the queue was deleted");
       const { more, revision } = done.answer;
       deleted += done.answer.deleted;
-      if (!more)
-        return reply(`deleted ${counted(deleted, "job", "jobs")}, revision ${revision}`, {
-          deleted,
-          revision,
-        });
+      schedules += done.answer.schedules ?? 0;
       ({ after } = done.answer);
+      if (more) continue;
+      const jobs = deleted - schedules;
+      const others = schedules === 0 ? "" : ` and ${counted(schedules, "schedule", "schedules")}`;
+      const text = `deleted ${counted(jobs, "job", "jobs")}${others}, revision ${revision}`;
+      return reply(text, { deleted, jobs, schedules, revision });
     }
   },
 });
