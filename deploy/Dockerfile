@@ -1,5 +1,5 @@
 # An image with kv, for the processor type of the machine that builds it. In the root of the repository:
-#   docker build --file deploy/Dockerfile --tag kv:2.0.0 .
+#   docker build --file deploy/Dockerfile --tag kv:3.0.0 .
 
 ARG BASE=docker.io/library/debian:stable-slim
 

@@ -59,7 +59,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: kv
-          image: "registry.example.org/kv:2.0.0"
+          image: "registry.example.org/kv:3.0.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

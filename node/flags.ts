@@ -44,7 +44,6 @@ const otherOptions: readonly Exclude<keyof EmbeddedNodeOptions, FlagOption>[] = 
   "logStore",
   "clock",
   "single",
-  "edition",
 ];
 
 const optionNames: readonly string[] = [
@@ -79,7 +78,6 @@ export function setupOf(options: NodeOptions): NodeSetup {
     hasHttp: http !== false && (http !== undefined || !isSingle),
     ...(isSingle && { ownClock: skippingClock(realTime) }),
     ...(temporary && { temporary }),
-    edition: options.edition,
     print: log,
     ...(observe && { observe }),
     replace: { network, logStore, clock },

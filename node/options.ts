@@ -59,8 +59,6 @@ export interface SingleNodeOptions extends Partial<EmbeddedNodeOptions> {
 export type NodeOptions = EmbeddedNodeOptions | SingleNodeOptions;
 
 export interface EmbeddedNodeOptions {
-  /** @deprecated Has no effect. Only 2027 is accepted. */
-  readonly edition?: number | undefined;
   /** Run a cluster of one node, for tests and development. It needs no other option: see `SingleNodeOptions`. */
   readonly single?: boolean;
   /** Which member of the cluster this node is. */
@@ -97,7 +95,7 @@ export interface EmbeddedNodeOptions {
   readonly trustedProxies?: readonly string[];
   /** The zone of this node, such as its rack. The replicas of a keyspace are spread over zones. */
   readonly zone?: string;
-  /** Use only the features and formats of this release, such as `"1.4.0"`, so that an upgrade can be undone. */
+  /** Use only the features and formats of this release, such as `"2.0.0"`, so that an upgrade can be undone. */
   readonly featuresOf?: string;
   /** Copy the data of another cluster, whose nodes have these HTTP addresses, until the node is promoted. */
   readonly follow?: string;

@@ -3,7 +3,7 @@
 import { resolve } from "node:path";
 import { Client } from "../client/client.ts";
 import type { NodeConfig } from "./config/node-config.ts";
-import { DirectoryInUse, UsageError } from "./process/exit.ts";
+import { DirectoryInUse } from "./process/exit.ts";
 import { fatalMessage } from "./process/fatal-error.ts";
 import { forgetNode, replaceEarlier, sharesDirectory, type OwnNode } from "./process/own-nodes.ts";
 import { requireRuntime } from "./process/version.ts";
@@ -35,7 +35,6 @@ export interface NodeSetup extends Pick<
   readonly worded: (sentence: string) => string;
   /** Whether the runtime shows errors to a user of the program, who needs a sentence and no stack. */
   readonly isForUser: boolean;
-  readonly edition?: number | undefined;
   /** Set for a single node. */
   readonly ownClock?: SkippingClock;
   /** Set for a single node without `dataDir`. */
@@ -134,7 +133,7 @@ export function prepareNode(
     address: hasPort ? `${host}:${port}` : null,
     isSingle,
     stop: () => {
-      // Programs of 1.4.0 expect `aborted` from the watches of other nodes.
+      // The watches of a member end with `aborted`.
       local.isReplaced = isSingle;
       return started.then(stop, () => {});
     },
@@ -194,7 +193,6 @@ function created(
 ): NodeServer {
   try {
     requireRuntime();
-    if ((setup.edition ?? 2027) !== 2027) throw new UsageError("`edition` is invalid; remove it");
     supplyWebStreams();
     return new NodeServer({
       ...setup,

@@ -4,7 +4,7 @@
  * A *mark* is a record at which a replay may have to stop: the end of a call, or a `begin`. Workers write one record at a time,
  * so every run finds the marks in the same order. Signals and the ends of children are no marks. They only make a wait over.
  *
- * An *old* record is from a worker of 1.4.0, or from a hold. It has no `holdMs`, and is no mark. Old calls end by their times.
+ * An *old* record was stored before 2.0.0. It has no `holdMs`, and is no mark. Old calls end by their times.
  */
 
 import { placeText, type StepPlace, type StepRecord } from "../wire/step-records.ts";

@@ -28,7 +28,7 @@ export function deletionProblem(
     const detail = "`start` is empty; set it, or leave it out to delete from the first key";
     return { field: "start", detail };
   }
-  // A range with both ends names its keys. A typed store of 1.4.0 sends an empty prefix with it.
+  // A range with both ends names its keys.
   if (prefix === "" && (start === undefined || end === undefined))
     return { field: "prefix", detail: "`prefix` is empty; set it, or leave it out" };
   return null;

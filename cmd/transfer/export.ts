@@ -107,7 +107,7 @@ async function printExport(
   const stores = await storesToExport(store, prefix, { after, revisions });
   const has = (feature: string): boolean =>
     statuses.some(({ features }) => features?.includes(feature) === true);
-  const left = await leftOut(store, { target, prefix, has, skipped });
+  const left = await leftOut(store, { prefix, has, skipped });
   const indexes = has("indexes") ? await indexesOf(store, prefix) : [];
   if (hasHistory && !skipped.jobs) await keepJobs(stores, prefix);
   const needsCut = stores.length > 1 && revisions === undefined;
@@ -238,10 +238,7 @@ async function storesToExport(
   return found.stores.slice(after === undefined ? 0 : shardOfKey(after, layout));
 }
 
-/**
- * Lets the history keep the changes of jobs until this process ends. A node of 1.4.0 rejects the request. That matters
- * only if a queue changes, and a page reports it then.
- */
+/** Lets the history keep the changes of jobs until this process ends. A failure matters only if a queue changes, and a page reports it then. */
 async function keepJobs(stores: readonly RemoteStore[], prefix: string): Promise<void> {
   const ask = () =>
     Promise.all(stores.map((store) => sendOperation(store, keepJobHistory, { prefix })));

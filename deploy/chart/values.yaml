@@ -28,7 +28,7 @@ tls:
   # For plain HTTP, which sends tokens and values unencrypted: behind a mesh, or until a cluster has moved to HTTPS.
   disabled: false
 
-# Holds back the features of later releases, so that an upgrade can be undone: 1.4.0 or 2.0.0.
+# Holds back the features of later releases, so that an upgrade can be undone: 2.0.0 or 3.0.0.
 featuresOf: ""
 
 archiver:

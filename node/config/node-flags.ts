@@ -30,7 +30,7 @@ import { defaultMemoryBytes, parseLimits, parseHistory } from "./limit-settings.
 
 function parseHold(setting: Setting): HeldRelease {
   const { text, from } = setting;
-  if (!/^1\.[1-3]\.0$/.test(text)) return oneOf(heldReleases)(setting);
+  if (!/^1\.[1-4]\.0$/.test(text)) return oneOf(heldReleases)(setting);
   throw new UsageError(
     `${from} ${text} is too old for this version: ${versionAdvice({ isHeld: true })}`,
   );
@@ -39,7 +39,7 @@ function parseHold(setting: Setting): HeldRelease {
 export interface NodeFlagDeclaration extends FlagDeclaration {
   /** Throws a `UsageError` if the value is wrong. Without a parser, the value is the `Setting`. */
   readonly parse?: (given: Setting) => unknown;
-  /** An empty variable counts as unset. Every new flag needs this, because 1.4.0 starts with such a variable. */
+  /** An empty variable counts as unset. Every new flag needs this, because the last release starts with such a variable. */
   readonly ignoresEmptyVariable?: true;
   /** Another flag that must be given with this one. */
   readonly needs?: string;
@@ -106,7 +106,7 @@ export const nodeFlags = {
   },
   "features-of": {
     value: "VERSION",
-    help: "Use only the features and formats of this release, such as 1.4.0, so that an upgrade can be undone",
+    help: "Use only the features and formats of this release, such as 2.0.0, so that an upgrade can be undone",
     parse: parseHold,
     ignoresEmptyVariable: true,
     field: "featuresOf",

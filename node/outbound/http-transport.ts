@@ -15,7 +15,7 @@ const load = createRequire(import.meta.url);
 const plainModule = () => load("node:http") as typeof http;
 const secureModule = () => load("node:https") as typeof https;
 
-/** Without it, a node takes a list for a page of an export of 1.4.0 (`withJobsIfExport`). */
+/** Without it, a node takes a list for a page of an export of 1.4.0. */
 export const userAgent = "kv";
 
 export class HttpTransport {

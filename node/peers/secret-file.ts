@@ -42,7 +42,7 @@ export class SecretFile {
     this.#timer.cancel();
   }
 
-  /** 1.4.0 accepts a file that other users can read, so a node does not refuse it. */
+  /** A node does not refuse a file that other users can read, because a mounted secret often has that mode. */
   #warnOfReaders(): void {
     const { source, log } = this.#options;
     if (source.file === null) return;

@@ -42,7 +42,7 @@ export interface HttpSourceOptions {
 }
 
 const connectMs = 3_000;
-const notSource = "cannot be followed: it is another program, or runs a version of kv before 1.4.0";
+const notSource = "cannot be followed: it is another program, or runs a version of kv before 2.0.0";
 const weakToken =
   "does not let this token follow; use one that may read all keys (kv token create NAME --backup, or --read-all)";
 /** A description of the source arrives within this time. */

@@ -14,7 +14,7 @@ export const lastEventId = "last-event-id";
 const suffixForm = /@[0-9a-f]{8}$/;
 const suffixOf = (clusterId: string): string => `@${clusterId.slice(0, 8)}`;
 
-/** The text after the revision in each id. `clusterId` is null while members of 1.4.0 may get the id, which reject a suffix. */
+/** The text after the revision in each id. `clusterId` is null until the cluster has formed. */
 export const idSuffix = (head: RequestHead, clusterId: string | null | undefined): string =>
   typeof clusterId === "string" && accepts(head, "text/event-stream") ? suffixOf(clusterId) : "";
 

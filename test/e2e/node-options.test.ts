@@ -24,14 +24,10 @@ scenario("the calls of a node, a service and a method reject an unknown option",
     assert.match(await stub.list().then(() => "", String), "no option `dealy`");
 });
 
-scenario("`startNode` and `serve` accept `edition: 2027`, and no other edition", async () => {
-  for (const start of [
-    (edition: number) => startNode({ ...quiet, edition }),
-    (edition: number) => serve([note], { ...quiet, edition }),
-  ]) {
-    await (await start(2027)).stop();
-    assert.match(await start(2026).then(() => "", String), "`edition` is invalid");
-  }
+scenario("`startNode` and `serve` reject `edition`", async () => {
+  const options = { ...quiet, edition: 2027 };
+  for (const start of [() => startNode(options), () => serve([note], options)])
+    assert.match(await start().then(() => "", String), "`edition`");
 });
 
 test.run();

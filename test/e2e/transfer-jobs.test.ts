@@ -108,26 +108,20 @@ scenario("a list with jobs continues after each key, also among nested queues", 
   assert.equal([count, await kv.count({ prefix: "n" })], [2 * queues.length + 3, 3]);
 });
 
-for (const flags of [[], ["--features-of", "1.4.0"]]) {
-  const form = flags.length === 0 ? "records" : "keys";
-  scenario(`--skip-jobs leaves out jobs that are ${form}, with their steps`, async (scope) => {
-    const own = flags.length === 0 ? cluster() : await Cluster.start(scope, { size: 1, flags });
-    const { kv, keysOf } = setUp(scope, own);
-    const jobs = kv.jobs("skipped");
-    await jobs.add("a", { id: "a" });
-    const worker = jobs.work(async (job) => void (await job.waitFor("go", { timeout: "1h" })));
-    await until("the job waits", 10_000, async () => (await jobs.get("a"))?.waitsFor);
-    await worker.stop();
-    await jobs.signal("a", "other");
-    const plain = ["due/20270105120000-b", "job/b", "job/b.steps000"].map(
-      (key) => `skipped/${key}`,
-    );
-    for (const key of plain) await kv.put(key, "plain");
-    assert.ok((await keysOf("skipped/")).includes("skipped/job/a.steps000"));
-    assert.equal(await keysOf("skipped/ --skip-jobs"), plain);
-    assert.equal(await keysOf("skipped/due/ --skip-jobs"), plain.slice(0, 1));
-  });
-}
+scenario("--skip-jobs leaves out jobs, with their steps", async (scope) => {
+  const { kv, keysOf } = setUp(scope);
+  const jobs = kv.jobs("skipped");
+  await jobs.add("a", { id: "a" });
+  const worker = jobs.work(async (job) => void (await job.waitFor("go", { timeout: "1h" })));
+  await until("the job waits", 10_000, async () => (await jobs.get("a"))?.waitsFor);
+  await worker.stop();
+  await jobs.signal("a", "other");
+  const plain = ["due/20270105120000-b", "job/b", "job/b.steps000"].map((key) => `skipped/${key}`);
+  for (const key of plain) await kv.put(key, "plain");
+  assert.ok((await keysOf("skipped/")).includes("skipped/job/a.steps000"));
+  assert.equal(await keysOf("skipped/ --skip-jobs"), plain);
+  assert.equal(await keysOf("skipped/due/ --skip-jobs"), plain.slice(0, 1));
+});
 
 scenario("kv list shows no jobs", async (scope) => {
   const { kv, run, addJobs } = setUp(scope);

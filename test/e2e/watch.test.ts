@@ -156,9 +156,4 @@ scenario("an EventSource resumes after a restart, and not in a new cluster", asy
   await assertResumes(421);
 });
 
-scenario("while a node may go back to 1.4.0, the id of an event is a revision", async (scope) => {
-  const cluster = await Cluster.start(scope, { size: 1, flags: ["--features-of", "1.4.0"] });
-  assert.match((await firstEvent(cluster.node(1), "/v1/watch")).id, /^\d+$/);
-});
-
 test.run();

@@ -21,8 +21,8 @@ import { releasedFeatures as heldFeatures } from "../released/held-releases.ts";
 import { startMembers } from "./embedded-nodes.ts";
 import { startSingleNode } from "./single-node.ts";
 
-const featuresOf = "1.4.0";
-const newer = "job-records";
+const featuresOf = "2.0.0";
+const newer = "release-3";
 
 const ask = (node: EmbeddedNode, path: string, init?: RequestInit): Promise<Response> =>
   node.fetch(new Request(`http://localhost${path}`, init));
@@ -44,12 +44,15 @@ test("a hold has exactly the features of the released executable", () => {
 
 test("the flag and the variable take a release, and an error lists the releases", () => {
   const holdOf = (text: string) => nodeConfig({ nodeid: "1" }, { KV_FEATURES_OF: text }).featuresOf;
-  assert.equal(["1.4.0", ""].map(holdOf), ["1.4.0", null]);
-  assert.is(nodeConfig({ nodeid: "1", "features-of": "1.4.0" }, {}).featuresOf, "1.4.0");
-  for (const text of ["1.0.0", "1.4", "v1.4.0", "99.0.0"])
-    assert.throws(() => holdOf(text), /KV_FEATURES_OF \S+ is not one of 1\.4\.0, 2\.0\.0/);
-  for (const text of ["1.1.0", "1.3.0"])
-    assert.throws(() => holdOf(text), /restart each node on 1\.4\.0 without the hold first/);
+  assert.equal(["2.0.0", ""].map(holdOf), ["2.0.0", null]);
+  assert.is(nodeConfig({ nodeid: "1", "features-of": "2.0.0" }, {}).featuresOf, "2.0.0");
+  for (const text of ["1.0.0", "2.0", "v2.0.0", "99.0.0"])
+    assert.throws(() => holdOf(text), /KV_FEATURES_OF \S+ is not one of 2\.0\.0, 3\.0\.0/);
+  for (const text of ["1.1.0", "1.4.0"])
+    assert.throws(
+      () => holdOf(text),
+      /end the hold by restarting each node on 2\.0\.0 without it first/,
+    );
 });
 
 scopedTest(
@@ -77,8 +80,8 @@ scopedTest(
     );
     const status = await statusAt(free);
     assert.equal([status.features, status.featuresOf], [heldFeatures, undefined]);
-    assert.match(renderStatus(status), /^member +3, .*held to 1\.4\.0$/m);
-    assert.match(renderStatus(await statusAt(held)), /^hold +features of 1\.4\.0/m);
+    assert.match(renderStatus(status), /^member +3, .*held to 2\.0\.0$/m);
+    assert.match(renderStatus(await statusAt(held)), /^hold +features of 2\.0\.0/m);
 
     await held.stop();
     const again = await startNode(options[2]);
@@ -105,7 +108,7 @@ scopedTest("a single node is held, and rejects a hold that comes too late", asyn
     (node) => node.stop().then(() => "started"),
     String,
   );
-  assert.match(said, /featuresOf.* already in force: .*job-records/, said);
+  assert.match(said, /featuresOf.* already in force: .*release-3/, said);
   await using node = await startNode(options);
   assert.is((await node.kv.get("a"))?.text(), "kept");
 });
@@ -130,7 +133,7 @@ scopedTest(
         dataDir: scope.temporaryDirectory(),
         log: (line) => void (log += `${line}\n`),
       });
-      await until("the log names the flag", formationMs, () => log.includes("--features-of 1.4.0"));
+      await until("the log names the flag", formationMs, () => log.includes("--features-of 2.0.0"));
       assert.equal((await statusAt(held)).features, []);
     }
   },

@@ -7,7 +7,6 @@ import type {
   TransactionOperation,
   TransactionCommand,
 } from "../../server/state/commands/transaction.ts";
-import { isActive } from "../../server/state/features/known-features.ts";
 import type { AtomicOperation } from "../../server/store/options.ts";
 import { caseKeys, caseQueue, numberKeys, plainKeys } from "./case-keys.ts";
 import type { CaseJudge } from "./case-judge.ts";
@@ -70,7 +69,7 @@ export class CaseDraws {
     if (random.float() < 0.05) {
       return { kind: "holder", key: caseQueue, not, token: this.#front() };
     }
-    if (random.float() < 0.15 && this.#hasLists) return this.#list(not);
+    if (random.float() < 0.15) return this.#list(not);
     const key = random.pick(caseKeys);
     const kind = random.pick(["exists", "revision", "createRevision", "value"] as const);
     // Of the key itself, or of another one.
@@ -85,13 +84,6 @@ export class CaseDraws {
       case "value":
         return { kind, key, not, value: row?.value ?? new Uint8Array() };
     }
-  }
-
-  /** Once one node knows that the feature is enabled, no node may reject a list. */
-  get #hasLists(): boolean {
-    return this.#world.processes.some(({ life }) =>
-      isActive(life?.replica.configurations.committed ?? null, "list-conditions"),
-    );
   }
 
   /** A list as it is now, or as it was a few entries ago. */

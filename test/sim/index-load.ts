@@ -16,7 +16,6 @@ import { machineNumbers, type MachineNumber } from "../../server/state/commands/
 import {
   definitionOf,
   encodeIndexCommand,
-  isStrict,
   type FieldIndexDefinition,
 } from "../../server/state/commands/field-index.ts";
 import {
@@ -148,8 +147,6 @@ export class IndexLoad {
     if (!isActive(replica.configurations.committed, "indexes")) return;
     const { random } = this.#world;
     const definition = random.pick(definitions);
-    if (isStrict(definition) && !isActive(replica.configurations.committed, "strict-indexes"))
-      return;
     const send = (op: "create" | "drop"): void =>
       this.#write(process, encodeIndexCommand({ op, ...definition }), machineNumbers.indexes);
     const exists = replica.machine

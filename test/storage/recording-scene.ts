@@ -3,8 +3,8 @@
 import { SimDisk } from "../../lab/world/disk.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { Watches } from "../../server/replica/watch/watches.ts";
-import { baseline } from "../../server/state/features/known-features.ts";
 import { HistoryFiles } from "../../storage/history/history-files.ts";
+import { keyedFeatures } from "../server/state/earlier-features.ts";
 import { Random } from "../raft/random.ts";
 import type { Scene } from "./store-scene.ts";
 
@@ -19,7 +19,7 @@ const clock = {
 
 export function recordChanges(scene: Scene): HistoryFiles {
   scene.bringIntoForce([
-    ...baseline.filter((name) => name !== "job-groups" && name !== "step-records"),
+    ...keyedFeatures.filter((name) => name !== "job-groups" && name !== "step-records"),
     "keyspaces",
     "shards",
   ]);

@@ -94,22 +94,24 @@ test("the changelog begins with the version of the package", () => {
 const matchesIn = (texts: readonly ManualPage[], pattern: RegExp): string[] =>
   texts.flatMap(({ path, text }) => (text.match(pattern) ?? []).map((each) => `${path}: ${each}`));
 
-test("only the page on upgrades names a release before 1.4.0", () => {
+test("only the page on upgrades names a release before 2.0.0", () => {
   const release =
-    /(?<![\d.])(?:0\.[1-3]|1\.[0-3])\.0(?!\.?\d)|\b(?:version|kv|nodes? of|data from) (?:0\.[1-3]|1\.[0-3])(?!\.?\d)/gi;
+    /(?<![\d.]|Bun )(?:0\.[1-3]|1\.[0-4])\.0(?!\.?\d)|\b(?:version|kv|nodes? of|data from) (?:0\.[1-3]|1\.[0-4])(?!\.?\d)/gi;
   const guides = [
-    ...pages.filter(({ path }) => path !== "docs/operate/upgrades.md"),
+    ...pages.filter(
+      ({ path }) => !/^docs\/(?:operate\/upgrades|reference\/performance)/.test(path),
+    ),
     ...["CONTRIBUTING.md", "SECURITY.md"].map((path) => pageAt(path)),
     ...projectFiles().filter(({ path }) => path.startsWith("deploy/")),
   ];
   assert.equal(matchesIn(guides, release), []);
 });
 
-test("only the page on upgrades tells users of 1.4.0 or of an edition", () => {
+test("only the page on upgrades tells users of 2.0.0", () => {
   // A measurement names the version that it is of.
   const others = /^README|^docs\/(?:internals\/|operate\/upgrades|reference\/performance)/;
   const guides = pages.filter(({ path }) => !others.test(path));
-  assert.equal(matchesIn(guides, /(?<!Bun |such as )1\.4\.0|\bedition\b/gi), []);
+  assert.equal(matchesIn(guides, /(?<!such as |\d\.)2\.0\.0|\bedition\b/gi), []);
 });
 
 test("the README is short and leads to the index, which leads to every page", () => {

@@ -22,8 +22,6 @@ export interface NodeFacts extends ClusterGuardOptions {
   readonly version: string;
   /** Whether the addresses of the members are for HTTPS. Default: they are not. */
   usesHttps?(): boolean;
-  /** The cluster that the ids of events name. Null, the default, until the feature `event-ids` is in force. */
-  readonly clusterOfEvents?: () => string | null;
   /** Milliseconds since 1970. */
   wallMs(): number;
   readonly jobs: JobSurroundings;

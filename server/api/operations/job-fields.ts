@@ -142,7 +142,7 @@ export const newJobFields = {
       (text) => (traceparentForm.test(text) ? text : null),
       "a traceparent of W3C Trace Context, with the version 00",
     ),
-    "The span that adds the job, in the form of W3C Trace Context. Workers get it with the job. It is not stored during a hold.",
+    "The span that adds the job, in the form of W3C Trace Context. Workers get it with the job.",
   ),
 };
 

@@ -34,7 +34,7 @@ export interface AllShards {
   readonly limits: Limits;
   readonly responses: ResponseBudget;
   /** See `NodeFacts`. */
-  readonly clusterOfEvents?: (() => string | null) | undefined;
+  readonly clusterId?: (() => string | null) | undefined;
   /** Answers `call` as below `/keyspaces/NAME/shards/N`, with the rights of its token. Never rejects. */
   ask(shard: number, call: Arrived): Promise<OperationAnswer>;
 }

@@ -363,9 +363,9 @@ export class KeyspaceRequests {
           });
     };
     const { clock, limits, node } = this.#options;
-    const { responses, clusterOfEvents } = node;
+    const { responses, clusterId } = node;
     const layout = layoutOf(found);
-    return { keyspace: name, layout, clock, limits, responses, clusterOfEvents, ask };
+    return { keyspace: name, layout, clock, limits, responses, clusterId, ask };
   }
 
   /** The objects as the client may use them. Null if this node has no methods for the keyspace. */

@@ -16,7 +16,7 @@ import type { ResponseBudget } from "../../budget/response-budget.ts";
 /** Has the failure, as JSON, if the first node has not read the body. Some operations ignore the body. */
 const unreadHeader = "x-kv-unread";
 
-/** Says that the first node takes a stream as the answer to any operation. A node of 1.4.0 reads it. */
+/** Says that the first node takes a stream as the answer to any operation. */
 const piecesHeader = "kv-relay-pieces";
 
 /** The first node has checked these against its own hosts and origins, or they concern only its connection. */

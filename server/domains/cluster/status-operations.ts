@@ -38,14 +38,13 @@ const showStatus = operation({
     return plainJson({
       ...found.status,
       access: node.gate.isOpen ? "open" : "tokens",
-      // Clients of 1.4.0 send `X-KV-Cluster` only to nodes that check it.
       checksCluster: node.clusterId !== undefined,
       https: node.usesHttps?.() ?? false,
     });
   },
 });
 
-/** The status of a node of 1.4.0 lacks some fields of the schema. */
+/** The status of a node of the last release may lack fields of the schema. */
 const statusCommand = ownCommand({
   name: "status",
   fields: {},

@@ -70,7 +70,6 @@ export const createIndex = operation({
   answer: writtenKind("The index exists.", createdSchema),
   errors: {
     409: "There are too many indexes.",
-    501: "The feature `strict-indexes` is not enabled.",
   },
   async run({ store }, definition, call) {
     const found = await store.indexes.status(definition);

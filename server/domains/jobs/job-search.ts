@@ -73,7 +73,7 @@ type Look = Result<{
 }>;
 
 /** The log time from which the job with this key is due. Infinity for other keys, and for a job that its group has yet to release. */
-export function dueMsOf(queue: string, key: string, clocks: JobClocks): number {
+function dueMsOf(queue: string, key: string, clocks: JobClocks): number {
   const parts = partsOfToken(tokenOfDueKey(queue, key));
   return parts === null || isInJobGroupLane(parts.lane)
     ? Infinity

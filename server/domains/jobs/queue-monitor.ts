@@ -1,5 +1,5 @@
 /**
- * The numbers of all queues on a node, for `/metrics`. A node may have many queues, and during a hold a count scans keys. So a scrape only reads the result of
+ * The numbers of all queues on a node, for `/metrics`. A node may have many queues, and during a migration a count scans keys. So a scrape only reads the result of
  * the last *survey*. A survey reads each queue of each replica with local reads, in slices and with prefetches.
  *
  *   1. A scrape starts the surveys. It waits briefly for the first survey, so one request shows small queues.

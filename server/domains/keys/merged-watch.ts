@@ -183,7 +183,7 @@ class MergedWatch {
   #progressText(): string {
     const list = this.#revisions.join(",");
     if (isByLine(this.#call.head)) return `{"type":"progress","revisions":[${list}]}\n`;
-    const suffix = idSuffix(this.#call.head, this.#shards.clusterOfEvents?.());
+    const suffix = idSuffix(this.#call.head, this.#shards.clusterId?.());
     return `id: ${list}${suffix}\nevent: progress\ndata: {"revisions":[${list}]}\n\n`;
   }
 }

@@ -106,7 +106,7 @@ export const watchKeys = operation({
     const encode = isByLine(head)
       ? (events: readonly WatchEvent[]) => eventLines(events, before)
       : (events: readonly WatchEvent[]) =>
-          serverSentEvents(events, before, idSuffix(head, node.clusterOfEvents?.()));
+          serverSentEvents(events, before, idSuffix(head, node.clusterId?.()));
     return streamed(head, changeTexts(answer.batches, encode), given);
   },
 });

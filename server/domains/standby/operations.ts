@@ -36,7 +36,7 @@ import {
   type FollowPosition,
 } from "../../store/standby.ts";
 
-/** A parameter that is a switch. It takes any value, as in 1.4.0. */
+/** A parameter that is a switch. It takes any value. */
 const switchField = (text: string) => optionalField(v.unknown(), text);
 
 const isSet = (value: unknown): boolean =>
@@ -169,7 +169,7 @@ const actionSegment = <const Action extends string>(...actions: Action[]): Field
     segment: `(?:${actions.join("|")})`,
   });
 
-/** A change without a body. Commands of 1.4.0 send an idempotency key with it. */
+/** A change without a body. The commands send an idempotency key with it. */
 const plainChange = { ignoresKey: true, ignoresUnrelatedJson: true };
 
 const aboutFollowers = {
@@ -271,7 +271,6 @@ export const limitStandby = operation({
   summary: "On a standby: sets the maximum bytes in a second",
   route: "PUT /v1/standby/rate",
   rightKind: "admin",
-  // `kv standby` of 1.4.0 sends the JSON without a content type.
   ownBody: { types: { "application/json": v.object({ bytes: rateLimit }) } },
   ignoresKey: true,
   async run({ operations }, _, { body }) {

@@ -12,7 +12,7 @@ import { machineNumbers } from "../../state/commands/command-header.ts";
 import { encodeIndexCommand, type IndexSlice } from "../../state/commands/field-index.ts";
 import { encodeCommand } from "../../state/commands/command-codec.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
-import { isActive } from "../../state/features/known-features.ts";
+import { hasBaseline } from "../../state/features/known-features.ts";
 import { isSliceDue } from "../../state/jobs/job-migration.ts";
 import { dueSlices, sliceKeys } from "../../state/indexes/slices.ts";
 import type { ReplicaParts } from "./replica-options.ts";
@@ -69,8 +69,9 @@ export class Slices {
     // A lack of space pauses builds and the migration. The other slices free space.
     if ((groupSpace.shortage ?? quota.shortage) !== null)
       return due.filter((slice) => slice !== "build");
-    const hasRecords = isActive(machine.applied.configuration, "job-records");
-    return hasRecords && machine.readRows(isSliceDue) ? [...due, "migrateJobs"] : due;
+    return hasBaseline(machine.applied.configuration) && machine.readRows(isSliceDue)
+      ? [...due, "migrateJobs"]
+      : due;
   }
 
   #propose(op: Slice): void {

@@ -187,7 +187,7 @@ export class WriteRouter {
   #propose(frames: readonly Uint8Array[], timeMs: number): ReturnType<Raft["propose"]> {
     const { groupSpace, namedExpiry, raft } = this.#options;
     if (groupSpace.awaitsSuccessor) return { ok: false, error: "transferring" };
-    // A follower of 1.4.0 does not wait for the baseline.
+    // A follower that knows the baseline to be committed may be ahead of a new leader.
     const entries = this.#hasBaseline ? namedExpiry.entriesFor(frames) : null;
     if (entries === null) return { ok: false, error: "overloaded" };
     const proposed = raft.propose(entries.map((data) => ({ data, timeMs })));

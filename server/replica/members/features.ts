@@ -12,7 +12,7 @@
  *   4. From then on a node that does not know the feature is refused by the others, and a node that finds it
  *      in its own configuration ends (`refuseNewerFeatures`).
  *
- * The features that version 1.4.0 enables by itself are the *baseline*. Data of an older release, and a new group, lack it:
+ * The features that version 2.0.0 enables by itself are the *baseline*. Data of an older release, and a new group, lack it:
  *
  *   1. A peer that does not know the baseline is refused (`lackOfBaseline`).
  *   2. So a leader adds it at once, even if members are absent (`Membership.addBaseline`).
@@ -84,7 +84,7 @@ export function lackOfBaseline(
   self: NodeId,
 ): PeerRejection | null {
   if (missingOfBaseline(features).length === 0) return null;
-  const fact = hold ? `with --features-of ${hold}` : "a version of kv before 1.4.0";
+  const fact = hold ? `with --features-of ${hold}` : "a version of kv before 2.0.0";
   const advice = versionAdvice({ isHeld: Boolean(hold), self });
   const detail = `node ${nodeId} runs ${fact}, which the version of node ${self} does not accept: ${advice}`;
   return { reason: "wrongVersion", detail };

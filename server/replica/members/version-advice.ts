@@ -18,8 +18,8 @@ export function versionAdvice({ isHeld, self, isClusterAhead = false }: VersionA
       ? "start the node without that setting"
       : `start it with the version that ${node} runs`;
   const [step, hold] = isHeld
-    ? ["restart each node on 1.4.0 without the hold", " without the hold"]
-    : ["upgrade each node to 1.4.0", ""];
+    ? ["end the hold by restarting each node on 2.0.0 without it", " without the hold"]
+    : ["upgrade each node to 2.0.0", ""];
   // The older nodes may be the whole majority, so the advice begins with the newer node.
   return `put the earlier version back on ${node}, and ${step} first; or stop all nodes, and start all of them on the new version${hold}`;
 }

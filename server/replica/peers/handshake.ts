@@ -310,7 +310,7 @@ function prefixProblem(incoming: Incoming, own: number): PeerRejection | null {
   }
   const detail =
     version < plainVersion
-      ? `the peer runs a version of kv before 1.4.0: ${versionAdvice({ isHeld: false })}`
+      ? `the peer runs a version of kv before 2.0.0: ${versionAdvice({ isHeld: false })}`
       : `the peer uses version ${version} of the peer protocol, and this node ${own}: upgrade this node`;
   return { reason: "wrongVersion", detail };
 }

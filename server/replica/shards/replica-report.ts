@@ -64,15 +64,13 @@ const replicasShape = v.object({
   spareBytes: v.optional(count),
   /** The size of the data for whose backups the node has room. */
   backupRoomBytes: v.optional(count),
-  /** Always true. A node of 1.4.0 rejects an eviction of the leaders of a node without it. */
-  obeysEviction: v.optional(v.boolean()),
   /** Set if the certificate of the HTTP port is near its end. */
   certificateWarning: v.optional(v.string()),
   /** The ids of the tokens near their end that programs use on the node. */
   endingTokens: v.optional(v.array(v.string())),
   /** The ids of the expired tokens that programs send to the node. */
   expiredTokens: v.optional(v.array(v.string())),
-  /** True if the node runs with `--open`. False if a node of 1.4.0 is open on a network without that flag. Otherwise left out. */
+  /** True if the node runs with `--open`. Otherwise left out. */
   isOpenOnPurpose: v.optional(v.boolean()),
   problems: v.array(v.string()),
   /** The node is left behind, and serves no keyspace, because it could not copy the tokens and the catalog. */
@@ -120,7 +118,6 @@ export function reportOfReplicas(
       ),
     ...(clocksAhead.length > 0 && { clocksAhead }),
     ...(logLeadMinutes > 0 && { logLeadMinutes }),
-    obeysEviction: true,
     problems: problems.slice(0, problemsMax).map((text) => text.slice(0, problemLengthMax)),
     ...(kept.length > 0 && { kept: kept.slice(0, keptMax) }),
     ...(removal !== null && { removal }),

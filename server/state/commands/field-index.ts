@@ -35,7 +35,7 @@ export const definitionOf = ({
 export const arrayFieldOf = ({ fields }: Pick<FieldIndexDefinition, "fields">): number =>
   fields.findIndex((field) => field.includes("[]"));
 
-/** A *strict* index can reject a write (`server/state/indexes/strict-indexes.ts`). It needs the feature `strict-indexes`. */
+/** A *strict* index can reject a write (`server/state/indexes/strict-indexes.ts`). */
 export const isStrict = (definition: FieldIndexDefinition): boolean =>
   definition.unique === true || arrayFieldOf(definition) >= 0;
 

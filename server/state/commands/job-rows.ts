@@ -74,7 +74,7 @@ export interface JobState {
   readonly group?: string | undefined;
   /** The job starts only while fewer earlier jobs of its group are unfinished. */
   readonly groupMax?: number | undefined;
-  /** The span that has added the job, in the form of W3C Trace Context. It needs the feature `job-records`. */
+  /** The span that has added the job, in the form of W3C Trace Context. */
   readonly traceparent?: string | undefined;
   /** Set once a step is stored: the lost leases that steps have cleared. */
   readonly clearedLeases?: number | undefined;

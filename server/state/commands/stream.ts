@@ -1,4 +1,4 @@
-/** The operation on a stream (`../streams/stream-operation.ts`), its result, and their forms in the log. It needs the feature `streams`. */
+/** The operation on a stream (`../streams/stream-operation.ts`), its result, and their forms in the log. */
 
 import { ttlMsMax } from "./command.ts";
 import { dateMsMax } from "./dates.ts";

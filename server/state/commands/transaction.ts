@@ -54,7 +54,7 @@ export type TransactionCondition = ConditionBase &
     | { readonly kind: "revision" | "createRevision"; readonly revision: number }
     /** The row has this value. A missing row has no value, not even an empty one. */
     | { readonly kind: "value"; readonly value: Uint8Array }
-    /** The list still has these rows. It needs the feature `list-conditions`. */
+    /** The list still has these rows. */
     | { readonly kind: "unchanged"; readonly list: ListState }
     /** The first place of the queue has this token. An empty queue has token 0. */
     | { readonly kind: "holder"; readonly token: number }
@@ -111,7 +111,7 @@ export interface CancelJobOperation {
   readonly op: "cancelJob";
   readonly queue: string;
   readonly token: string;
-  /** The time of day. With it, a job with children is halted instead (`jobs/halted-parents.ts`). It needs the feature `job-records`. */
+  /** The time of day. With it, a job with children is halted instead (`jobs/halted-parents.ts`). */
   readonly haltMs?: number;
 }
 

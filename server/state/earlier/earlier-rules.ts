@@ -1,7 +1,7 @@
 /**
  * The rules of earlier releases, for the replay of their log entries.
  *
- * A node writes no command until its cluster has the *baseline*: the features that 1.4.0 enables by itself. But it still
+ * A node writes no command until its cluster has the *baseline*: the features that 2.0.0 enables by itself. But it still
  * applies entries from before the baseline. They are in the tail of an upgraded log, in the log of a standby, and in every
  * archive for as long as it exists. Replicas and restores compare hashes, so such an entry must write exactly the bytes that
  * its release wrote. A migration of the files cannot replace this, because replicas stop at different entries.
@@ -18,7 +18,7 @@
  * | `exact-lease-counts` | counts a key again that its lease already has | this file |
  * | `series-blocks` | merges values at once, into plain pages | `plain-series.ts` |
  * | `job-options`, `job-turns`, `job-groups`, `step-records` | ignores newer fields and tokens of jobs | `earlier-jobs.ts` |
- * | `job-records`, which a hold to 1.4.0 lacks too | stores a job as keys | `jobs/` |
+ * | `job-records` | stores a job as keys | `jobs/` |
  *
  * The other features of the baseline only allow new commands, which earlier logs do not contain.
  *

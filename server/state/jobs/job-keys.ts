@@ -1,6 +1,6 @@
 /**
  * The rows of one entry. They turn writes of the key form of a job (`job-view.ts`) into changes of its record. An import writes that
- * form, and so does a request that a node has built before the feature `job-records`.
+ * form, and so does an entry that a node of 2.0.0 has built at the end of its hold.
  *
  * | write | effect |
  * |---|---|

@@ -298,7 +298,7 @@ export type Destination =
 
 type MovingJob = Pick<TokenParts, "lane" | "dueMs"> & Pick<Job, "stateBytes">;
 
-/** Where a move takes a job. During a hold, the node asks this, and writes the keys itself (`server/domains/jobs/keyed-moves.ts`). */
+/** Where a move takes a job. */
 export function destinationOf(
   job: MovingJob,
   { queue, move }: Pick<MoveJobOperation, "queue" | "move">,

@@ -1,6 +1,6 @@
 /**
  * Shows a job in its *key form*, as the two keys in `../commands/job-rows.ts`. Exports have that form, and the requests of a node
- * read it. So the nodes need no second way to read jobs during a hold or a migration.
+ * read it. So the nodes need no second way to read jobs during a migration.
  *
  * Only a read of one such key, and a range within `QUEUE/due/`, show jobs. A wider list shows none, because no watch would
  * report their changes. An export asks for them (`job-listing.ts`).

@@ -1,6 +1,6 @@
 /**
- * Reports a child whose handler may return its result after the finish (`client/wire/pending-result.ts`). It needs the feature
- * `job-records`. The worker treats the placeholder as that of any other job.
+ * Reports a child whose handler may return its result after the finish (`client/wire/pending-result.ts`).
+ * The worker treats the placeholder as that of any other job.
  *
  *   1. The finish reports nothing. It stores the placeholder, and a *debt*: the row `ID.parent`, which has the last state of the
  *      child, and expires when the result counts as lost.

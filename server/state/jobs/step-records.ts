@@ -54,7 +54,7 @@ export function appendStep(
   if (problem === "full") return rejected("stepsFull", null, stepsBytesMax);
   if (problem === "stored")
     return isSignal ? { op: "put", created: false, revision } : rejected("stepStored", null);
-  // Only the feature `job-records` admits an ordered record.
+  // No release has stored an ordered record for a job that is keys.
   const stepped = state && steppedState(state, isOrdered(line));
   if (held && stepped && stepped !== state)
     rows.put(
@@ -90,7 +90,7 @@ function addLine(
   const pages = new StepPages(rows, queue, id);
   if (pages.inPlaceOf(line) !== null || (isSignal && isTooLate(pages, line))) return "stored";
   const excess = pages.bytes + line.length - stepsBytesMax;
-  // Only the feature `job-records` admits a record with `nth`.
+  // No release has stored a record with `nth` for a job that is keys.
   if (excess > 0 && (nth === null || excess > reserveOf(pages))) return "full";
   pages.append(rows, line, revision);
   return null;

@@ -75,8 +75,7 @@ async function kvQueue(): Promise<MeasuredQueue> {
   const { connect } = await loadLibrary(given.client);
   const hosts = ports.map((port) => originAt(port, access));
   const { groups } = given;
-  // Without the edition, the client of 1.4.0 ignores `group`.
-  const jobs = connect(hosts, { ...kvLogin(access), edition: 2027 }).jobs(name);
+  const jobs = connect(hosts, kvLogin(access)).jobs(name);
   let count = 0;
   return {
     add: (each) => jobs.add(JSON.stringify(each), groups ? { group: count++ % groups } : undefined),

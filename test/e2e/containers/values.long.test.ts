@@ -38,7 +38,7 @@ helmTest("an unknown or wrong value is rejected with its name", async () => {
     ["archiver.keep=week", /archiver.keep/],
     ["secretName=", /secretName/],
     ["featuresOf=v1.4", /featuresOf/],
-    ["featuresOf=1.3.0", /featuresOf/],
+    ["featuresOf=1.4.0", /featuresOf/],
     ["image.repository=example.org/kv:1.4.0", /image.repository/],
     ["image.tag=latest", /image.tag must name a version/],
     // A directory would be inside the container, and would end with it.
@@ -58,7 +58,7 @@ helmTest("every value reaches the objects, and the chart makes no secret", async
     "resources.limits.memory": "4Gi",
     secretName: "own-secret",
     "tls.secretName": "own-tls",
-    featuresOf: "1.4.0",
+    featuresOf: "2.0.0",
     "archiver.location": "s3://bucket/a: #b",
     "archiver.keep": "30d",
     "archiver.secretName": "own-variables",

@@ -27,8 +27,9 @@
  * The aims `held-…` check the same for requests that wait at a node for their job.
  * The aims `group-…` check the order and the limits of groups, and the aims `step-…` check steps, signals and children.
  * The aims `job-…` have outages that outlast a call, and handlers that wait for other jobs or kill their process.
- * The aim `migration` runs one of the aims from `queue-…` to `step-…` under a hold to 1.4.0, and ends the hold at a random time. The
- * slices that then migrate the jobs are small, and nodes die between them.
+ * The aim `migration` begins with a backlog of jobs that are keys, and then restarts all nodes under a hold to the last release.
+ * The slices that migrate the jobs are small, and nodes die between them. One of the aims from `queue-…` to `step-…` runs
+ * meanwhile, and the hold ends at a random time.
  *
  * TLS, tokens, nodes of older versions and the connection pool of `fetch` are not simulated. The simulator runs on Bun. On
  * another runtime a seed is another run, because promises of streams settle in another order.
@@ -41,6 +42,7 @@ import type { SimProcess } from "../../../lab/process/process.ts";
 import { SeededRandom } from "../../../lab/world/random.ts";
 import { SimTime } from "../../../lab/world/time.ts";
 import { claim, Coverage, Trace } from "../../../lab/world/trace.ts";
+import { baseline } from "../../../server/state/features/known-features.ts";
 import { migrationKey, sliceLimits } from "../../../server/state/jobs/job-migration.ts";
 import { clientAims, migratingAims, type ClientAim } from "./aims.ts";
 import { SimConnections } from "./connections.ts";
@@ -132,6 +134,14 @@ function drawPlan(random: SeededRandom): Plan {
   };
 }
 
+/** Without `job-records` in the baseline, a node stores jobs as keys, as 1.4.0 does. */
+const baselineFeatures = baseline as unknown as string[];
+const recordsAt = baseline.indexOf("job-records");
+
+function restoreBaseline(): void {
+  if (!baseline.includes("job-records")) baselineFeatures.splice(recordsAt, 0, "job-records");
+}
+
 export async function simulateClients(seed: number, aim?: ClientAim): Promise<ClientRun> {
   const random = new SeededRandom(seed);
   const plan = { ...drawPlan(random), ...(aim && { ...clientAims[aim], aim }) };
@@ -140,9 +150,11 @@ export async function simulateClients(seed: number, aim?: ClientAim): Promise<Cl
   const both = { ...plan, ...beside, programs: [...plan.programs, ...beside.programs] };
   const realLimits = { ...sliceLimits };
   Object.assign(sliceLimits, { keys: random.pick([5, 20]), jobs: random.pick([1, 3]) });
+  baselineFeatures.splice(recordsAt, 1);
   try {
     return { seed, ...(await new ClientSimulation(random, both).run()) };
   } finally {
+    restoreBaseline();
     Object.assign(sliceLimits, realLimits);
   }
 }
@@ -204,10 +216,17 @@ class ClientSimulation {
 
   async #direct(scene: ClientScene): Promise<void> {
     const running = new Set(this.#plan.programs);
-    for (const [name, program] of Object.entries({ ...programs, ...aimedPrograms })) {
-      if (running.has(name)) program(scene).then(() => running.delete(name), this.#fail);
-    }
-    if (this.#plan.aim === "migration") await this.#endHold(scene);
+    const start = (isChosen: (name: string) => boolean): void => {
+      for (const [name, program] of Object.entries({ ...programs, ...aimedPrograms })) {
+        if (running.has(name) && isChosen(name))
+          program(scene).then(() => running.delete(name), this.#fail);
+      }
+    };
+    const isHeld = this.#plan.aim === "migration";
+    start((name) => name === "job-backlog");
+    if (isHeld) await this.#beginMigration(scene);
+    start((name) => name !== "job-backlog");
+    if (isHeld) await this.#endHold(scene);
     await this.#strike(scene);
     scene.isOver = true;
     const endMs = this.#time.nowMs + endingMs;
@@ -221,29 +240,38 @@ class ClientSimulation {
     if (this.#ended === "running") this.#ended = null;
   }
 
-  /** Some faults strike under the hold. Then the nodes restart one by one, and most migrations meet a crash. */
+  async #crash(scene: ClientScene, fault: ClientFault, node?: SimProcess): Promise<void> {
+    const ms = 100 + this.#connections.random.stream(`${fault} of ${node?.id}`).below(1_000);
+    scene.note(`fault: ${fault}, ${ms} ms`);
+    const end = scene.faults.begin(fault, ms, node);
+    await scene.sleep(ms);
+    end();
+  }
+
+  /** The backlog is stored as keys. Then all nodes restart with the whole baseline. */
+  async #beginMigration(scene: ClientScene): Promise<void> {
+    await scene.sleep(1_000);
+    const outage = this.#crash(scene, "outage");
+    restoreBaseline();
+    await outage;
+  }
+
+  /** Most migrations meet a crash, and some faults strike under the hold. Then the nodes restart one by one. */
   async #endHold(scene: ClientScene): Promise<void> {
     const random = this.#connections.random.stream("end of the hold");
-    const crash = async (fault: ClientFault, node?: SimProcess): Promise<void> => {
-      const ms = 100 + random.below(1_000);
-      scene.note(`fault: ${fault}, ${ms} ms`);
-      const end = scene.faults.begin(fault, ms, node);
-      await scene.sleep(ms);
-      end();
-    };
-    await scene.sleep(1_000);
+    const position = () => scene.history.rowAt(migrationKey, scene.revision);
+    await scene.until(() => position() !== null);
+    await scene.sleep(300 * random.float());
+    if (position()?.value.length !== 0 && random.below(4) !== 0) {
+      this.#coverage.add("nodes die during the migration");
+      await this.#crash(scene, random.pick(["kill", "outage"]));
+    }
     await this.#strike(scene, faultsMs * random.float());
     for (const node of this.#site.cluster.machines) {
       await scene.sleep(2_000 * random.float());
       node.installed = "newer";
-      await crash("kill", node);
+      await this.#crash(scene, "kill", node);
     }
-    const position = () => scene.history.rowAt(migrationKey, scene.revision);
-    await scene.until(() => position() !== null);
-    await scene.sleep(1_000 * random.float());
-    if (position()?.value.length === 0 || random.below(4) === 0) return;
-    this.#coverage.add("nodes die during the migration");
-    await crash(random.pick(["kill", "outage"]));
   }
 
   async #strike(scene: ClientScene, forMs = faultsMs): Promise<void> {

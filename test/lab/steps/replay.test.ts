@@ -10,8 +10,8 @@ import {
   type WorkOptions,
 } from "../../../client/client.ts";
 import type { Lab } from "../../../lab/simulate.ts";
-import { hasState, post, startWorker, story, until } from "../job-scene.ts";
-import { relayedClient, type ClientRelay } from "../relayed-client.ts";
+import { post, startWorker, story, until } from "../job-scene.ts";
+import { relayedClient } from "../relayed-client.ts";
 
 class Declined extends Error {
   readonly code = 402;
@@ -24,20 +24,25 @@ const throwing = (error: unknown) => (): never => {
   throw error;
 };
 
-/** Adds the job `j`, and starts its worker. `end` resolves to its result, or to `failed` with its error. */
-async function start(
-  lab: Lab,
-  handler: (job: ResumableJob) => unknown,
-  { retry = [10, 10], ...options }: WorkOptions & { readonly retry?: number[] } = {},
-  kv = lab.kv,
-) {
+/** Adds the job `j`. `end` resolves to its result, or to `failed` with its error. */
+async function add(lab: Lab, retry = [10, 10]) {
   const jobs = lab.kv.jobs("q");
   await jobs.add("", { id: "j", keepResult: "1h", retry });
   const end = () =>
     jobs.result("j", { wait: "3m" }).catch(async () => `failed ${(await jobs.get("j"))?.error}`);
   const waits = (name: string) =>
     until(lab, async () => (await jobs.get("j"))?.waitsFor?.includes(name));
-  return { jobs, end, waits, ...startWorker(kv.jobs("q"), handler, options) };
+  return { jobs, end, waits };
+}
+
+/** Adds the job `j`, and starts its worker. */
+async function start(
+  lab: Lab,
+  handler: (job: ResumableJob) => unknown,
+  { retry, ...options }: WorkOptions & { readonly retry?: number[] } = {},
+  kv = lab.kv,
+) {
+  return { ...(await add(lab, retry)), ...startWorker(kv.jobs("q"), handler, options) };
 }
 
 // ------------------------------------------------------------------ order
@@ -458,77 +463,61 @@ story(
   },
 );
 
-// ------------------------------------------------------------------ older workers
+// ------------------------------------------------------------------ older records
 
-/** Its workers act as during a hold. */
-const asDuringHold: ClientRelay = async (_, send) => {
-  const response = await send();
-  const text = (await response.text()).replaceAll('"ordersSteps":true', '"ordersSteps":false');
-  return new Response(text || null, response);
-};
-
-for (const winner of ["signal", "sleep"]) {
-  story(
-    `a race that the ${winner} has won during a hold keeps its winner afterwards`,
-    async (lab) => {
-      const winners = new Set<string>();
-      const handler = async (job: ResumableJob) => {
-        const signal = job.waitFor("approval", long).then(() => "signal");
-        winners.add(await Promise.race([signal, job.sleep("limit", "20s").then(() => "sleep")]));
-        for (const gate of ["held", "first", "second"]) await job.waitFor(gate, long);
-      };
-      const held = await start(lab, handler, {}, relayedClient(lab, asDuringHold).kv);
-      if (winner === "signal") await held.jobs.signal("j", "approval");
-      await held.waits("held");
-      await held.stop();
-      if (winner === "sleep") await held.jobs.signal("j", "approval");
-      await lab.sleep("30s");
-      startWorker(held.jobs, handler);
-      for (const gate of ["held", "first", "second"]) {
-        await held.waits(gate);
-        await held.jobs.signal("j", gate);
-      }
-      await held.end();
-      assert.equal([...winners], [winner]);
-    },
-  );
+/** Takes the job, stores the records without their order, as 1.4.0 does, and gives the job back. */
+async function storeUnordered(lab: Lab, records: readonly (readonly [string, string, number])[]) {
+  const { token } = (await post(lab, "q/take", {})).job;
+  for (const [kind, name, ms] of records) {
+    const step = { op: "putStep", queue: "q", token, kind, name, untilMs: Date.now() + ms };
+    const [headers, body] = [
+      { "Content-Type": "application/json" },
+      JSON.stringify({ then: [step] }),
+    ];
+    await lab.kv.request({ method: "POST", path: "/v1/txn", headers, body });
+  }
+  await post(lab, `q/${token}/back`, { tried: false });
 }
 
-story("a worker of 1.4.0 gets no job with new records, and the job says why", async (lab) => {
-  const handler = (job: ResumableJob) => job.waitFor("go", long).then(() => job.attempt);
-  const { jobs, end, waits, stop } = await start(lab, handler, { retry: [] });
-  await waits("go");
-  await stop();
-  await jobs.signal("j", "go");
-  await jobs.add("", { id: "plain" });
-  const taken = (await post(lab, "q/next", { take: 2 })) as never as { jobs: { id: string }[] };
-  assert.equal(
-    taken.jobs.map(({ id }) => id),
-    ["plain"],
-  );
-  assert.ok(await hasState(jobs, "j", "delayed"));
-  assert.match((await jobs.get("j"))?.error ?? "", "waits for a worker of 2.0");
-  startWorker(jobs, handler);
-  assert.is(await end(), 1);
-  const finished = await jobs.get("j");
-  assert.equal([finished?.state, finished?.error], ["finished", undefined]);
-});
+for (const winner of ["signal", "sleep"]) {
+  story(`a race that the ${winner} has won in 1.4.0 keeps its winner`, async (lab) => {
+    const winners = new Set<string>();
+    const handler = async (job: ResumableJob) => {
+      const signal = job.waitFor("approval", long).then(() => "signal");
+      winners.add(await Promise.race([signal, job.sleep("limit", "20s").then(() => "sleep")]));
+      for (const gate of ["held", "first", "second"]) await job.waitFor(gate, long);
+    };
+    const held = await add(lab);
+    const days = 3 * 86_400_000;
+    await storeUnordered(lab, [
+      ["wait", "approval", days],
+      ["sleep", "limit", 20_000],
+    ]);
+    if (winner === "signal") await held.jobs.signal("j", "approval");
+    else await lab.sleep("21s");
+    await storeUnordered(lab, [["wait", "held", days]]);
+    if (winner === "sleep") await held.jobs.signal("j", "approval");
+    await lab.sleep("30s");
+    startWorker(held.jobs, handler);
+    for (const gate of ["held", "first", "second"]) {
+      await held.waits(gate);
+      await held.jobs.signal("j", gate);
+    }
+    await held.end();
+    assert.equal([...winners], [winner]);
+  });
+}
 
-story("a job that is withheld from a worker of 1.4.0 keeps its own last error", async (lab) => {
-  let runs = 0;
-  const handler = async (job: ResumableJob) => {
-    if (runs++ === 0) throw new Error("the first run fails");
-    await job.waitFor("go", long);
-  };
-  const { jobs, end, waits, stop } = await start(lab, handler, { retry: [10] });
+story("a worker that does not follow the order of steps cannot read them", async (lab) => {
+  const { jobs, waits, stop } = await start(lab, (job) => job.waitFor("go", long));
   await waits("go");
   await stop();
   await jobs.signal("j", "go");
-  await post(lab, "q/next", { take: 1 });
-  assert.match((await jobs.get("j"))?.error ?? "", "waits for a worker of 2.0");
-  startWorker(jobs, handler);
-  await end();
-  assert.match((await jobs.get("j"))?.error ?? "", "the first run fails");
+  const { token } = (await post(lab, "q/take", {})).job;
+  const read = (query: string) =>
+    lab.kv.request({ method: "GET", path: `/v1/jobs/q/steps?token=${token}${query}` });
+  assert.match(await read("").then(() => "", String), "an older worker would misread");
+  assert.is((await read("&version=2")).status, 200);
 });
 
 test.run();

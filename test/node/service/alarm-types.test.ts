@@ -4,13 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { z } from "zod";
 import { object } from "../../../client/objects/object.ts";
-import type {
-  Self,
-  Kind,
-  KindSelf,
-  ObjectAlarms,
-  ObjectMethods,
-} from "../../../client/objects/object.ts";
+import type { Self, Kind, ObjectAlarms, ObjectMethods } from "../../../client/objects/object.ts";
 
 const soon = { delay: 1 };
 
@@ -49,7 +43,7 @@ const ring = (self: Self<Count>): number => self.alarms.set("x", soon, "read");
 const ringWith = (alarms: ObjectAlarms): number => alarms.set("x", soon, "read");
 const shared: ObjectMethods<Count> = { hidden: read };
 
-function closeSoon({ alarms }: KindSelf<Count>): void {
+function closeSoon({ alarms }: Self<Count>): void {
   alarms.set<typeof door>("x", soon, "close", 1);
   // @ts-expect-error The argument is a number.
   alarms.set<typeof door>("x", soon, "close", "text");

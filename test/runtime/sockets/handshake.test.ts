@@ -322,7 +322,7 @@ test("a peer of protocol version 1 is rejected with the step of the upgrade", ()
     for (const step of [dialer({ secrets }).receive(hello), acceptor({ secrets }).receive(hello)]) {
       assertRejected(step, "wrongVersion");
       if (step.state === "rejected")
-        assert.match(step.rejection.detail, "upgrade each node to 1.4.0 first");
+        assert.match(step.rejection.detail, "upgrade each node to 2.0.0 first");
     }
   }
 });

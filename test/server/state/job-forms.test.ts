@@ -13,13 +13,14 @@ import type { Command } from "../../../server/state/commands/command.ts";
 import { prefixRange } from "../../../server/state/commands/key-range.ts";
 import type { Row } from "../../../server/state/commands/row.ts";
 import { transactionOf } from "../../../server/state/commands/transaction.ts";
-import { baseline, knownFeatures } from "../../../server/state/features/known-features.ts";
+import { knownFeatures } from "../../../server/state/features/known-features.ts";
 import { jobGroupIn, jobGroupPrefix } from "../../../server/state/jobs/job-groups.ts";
 import { isMigrating, sliceLimits } from "../../../server/state/jobs/job-migration.ts";
 import { execute } from "../../../server/state/keys/execute.ts";
 import type { NewRow } from "../../../server/state/rows/rows.ts";
 import { rulesIn } from "../../../server/state/rules.ts";
 import { DrawnCommands, queues, transactionWith } from "./drawn-job-commands.ts";
+import { keyedFeatures } from "./earlier-features.ts";
 import { inKeyForm } from "./key-form.ts";
 import { checkRecords } from "./record-checks.ts";
 import { RecordRules, recordsIn } from "./record-rules.ts";
@@ -115,11 +116,11 @@ const slice = transactionOf([], { op: "migrateJobs" });
 class Comparison {
   readonly #random: SeededRandom;
   readonly #commands: DrawnCommands;
-  readonly #held = new Machine(baseline);
+  readonly #held = new Machine(keyedFeatures);
   readonly #records = new Machine(knownFeatures);
   readonly #rules: RecordRules;
-  readonly #migrating = new Machine(baseline);
-  readonly #unflushed = new Machine(baseline, { isFlushed: false });
+  readonly #migrating = new Machine(keyedFeatures);
+  readonly #unflushed = new Machine(keyedFeatures, { isFlushed: false });
   #machines = [this.#records, this.#held, this.#migrating, this.#unflushed];
   readonly #seed: number;
   #revision = 0;
@@ -132,7 +133,7 @@ class Comparison {
     this.#commands = new DrawnCommands(this.#random);
     // A hold has other rules for debounced jobs. So in these runs `#records` begins under the hold too, and then migrates at once.
     this.#commands.hasDebounces = seed > seedCount / 2;
-    if (this.#commands.hasDebounces) this.#records.features = baseline;
+    if (this.#commands.hasDebounces) this.#records.features = keyedFeatures;
   }
 
   run(): void {

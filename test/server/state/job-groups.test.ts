@@ -34,8 +34,9 @@ import {
 import { jobStateIn, triedState, untriedState } from "../../../server/state/jobs/job-state.ts";
 import { rulesIn } from "../../../server/state/rules.ts";
 import { execute } from "../../../server/state/keys/execute.ts";
-import { baseline, knownFeatures } from "../../../server/state/features/known-features.ts";
+import { knownFeatures } from "../../../server/state/features/known-features.ts";
 import type { JobOptions } from "../../../server/store/jobs.ts";
+import { keyedFeatures } from "./earlier-features.ts";
 import { firstTokenOf, putJobInOrder } from "../../../server/api/operations/new-jobs.ts";
 import { inKeyForm } from "./key-form.ts";
 
@@ -319,7 +320,7 @@ test("groups take turns within one request, after higher and before lower priori
 
 test("without the feature, a group in a state and a key in a lane change what they did in 1.3.0", () => {
   const queue = new Queue(
-    baseline.filter((name) => name !== "job-groups" && name !== "step-records"),
+    keyedFeatures.filter((name) => name !== "job-groups" && name !== "step-records"),
   );
   const put = (key: string, value: Uint8Array = new Uint8Array()) =>
     queue.run({ op: "put", key, value, contentType: null });

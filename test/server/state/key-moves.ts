@@ -1,9 +1,9 @@
-/** The moves of a job in its key form, as a node writes them during a hold. */
+/** The moves of a job in its key form, as a node of 1.4.0 writes them. */
 
 import { hasToken, remove } from "../../../server/domains/jobs/job-moves.ts";
-import { keyedMoveOf, type KeyedJob } from "../../../server/domains/jobs/keyed-moves.ts";
 import { dueKey, jobStateBytes, type JobState } from "../../../server/state/commands/job-rows.ts";
 import type { TransactionCommand } from "../../../server/state/commands/transaction.ts";
+import { keyedMoveOf, type KeyedJob } from "./keyed-move.ts";
 
 export { cancellationOf, finishOf, withdrawalOf } from "../../../server/domains/jobs/job-moves.ts";
 

@@ -1,4 +1,4 @@
-/** Failures have typed reasons. Their messages must not change, because the nodes and commands of 1.4.0 match the text. */
+/** Failures have typed reasons. Their messages must not change, because the nodes and commands of the last release match the text. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";

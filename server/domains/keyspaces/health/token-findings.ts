@@ -50,8 +50,6 @@ export function accessFindings(
       .slice(0, tokenLinesMax)
       .map((id) => expiredFinding(id, table)),
     ...tokenFindings(tokens, nowMs, usedIds),
-    // A node that joins looks open until it has the tokens.
-    ...(table.count === 0 ? openFindings(reports) : []),
     ...(table.hasClosedSentinel && !table.hasKnown ? closedFindings(reports) : []),
   ];
 }
@@ -60,14 +58,6 @@ function closedFindings(reports: readonly ReplicasReport[]): Finding[] {
   if (reports.some(({ isOpenOnPurpose }) => isOpenOnPurpose)) return [];
   const text =
     "the cluster asks for a token, and has no valid token, so it rejects every client; make one on a node's machine (kv token create ops --admin --secret-file FILE)";
-  return [upkeepWarning("no_tokens", text)];
-}
-
-function openFindings(reports: readonly ReplicasReport[]): Finding[] {
-  const purposes = reports.map(({ isOpenOnPurpose }) => isOpenOnPurpose);
-  if (purposes.includes(true) || !purposes.includes(false)) return [];
-  const text =
-    "every program on the network can change the data without a token; the first token closes the cluster (kv token create ops --admin); to keep it open, start the nodes with --open";
   return [upkeepWarning("no_tokens", text)];
 }
 

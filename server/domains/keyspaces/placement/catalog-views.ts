@@ -75,7 +75,7 @@ export function keyspaceInfo(
   if (shards.some((shard) => shard.clusterId !== clusterId)) return info("missing", []);
   const wanted = shards.flatMap((shard) => shard.wanted);
   const lostShards = shards.filter(hasLostMajority).map(({ number }) => number);
-  // Programs of 1.4.0 reject a state that they do not know, and a missing keyspace needs a restore too.
+  // A missing keyspace needs a restore too, so lost shards have no state of their own.
   if (lostShards.length > 0)
     return { ...info("missing", wanted), lostShards: lostShards.sort((a, b) => a - b) };
   if (shards.some(({ revision }) => revision === 0)) return info("forming", wanted);

@@ -178,7 +178,7 @@ export class GroupSpace {
     if (hasChanged || hasNewLeader) this.#report();
   }
 
-  /** Takes a `diskReport`. A lack of space arrives as an `allowance`, which a node of 1.4.0 sends besides. */
+  /** Takes a `diskReport`. A lack of space arrives as an `allowance`. */
   reported(from: NodeId, room: Room): void {
     if (room === "ok") this.#reports.delete(from);
   }

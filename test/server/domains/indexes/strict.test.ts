@@ -8,7 +8,6 @@ import type { AskedCall } from "../../../../server/store/objects.ts";
 import type { Duplicate } from "../../../../server/store/failure.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
 import { client, type Answered } from "../../asker.ts";
-import { TestStore } from "../../test-store.ts";
 
 const byEmail = "prefix=user/&fields=email&unique=true";
 const byTag = "prefix=user/&fields=tags[],n";
@@ -295,18 +294,6 @@ test("an overdue key holds nothing, also if its value is long, but a living one 
   assert.is(codeOf(await put("user/a", { email: emails[0] })), "ok");
   assert.is(codeOf(await txn([putOf("user/b", { email: emails[1] })])), "ok");
   assert.is(holderIn(await put("user/c", { email: emails[2] })), "user/old2");
-});
-
-test("a hold rejects strict indexes, and allows the others", async () => {
-  const { ask, store } = client({}, new TestStore({ featuresOf: "1.4.0" }));
-  for (const named of [byEmail, byTag])
-    for (const method of ["PUT", "DELETE"])
-      assert.match(
-        (await ask(method, `/v1/indexes?${named}`)).text,
-        /501.*strict-indexes.*not_applied/,
-      );
-  assert.is(store.writes, 0);
-  assert.is((await ask("PUT", "/v1/indexes?prefix=&fields=a&unique=false")).status, 200);
 });
 
 test.run();

@@ -6,7 +6,7 @@ import * as assert from "uvu/assert";
 import { defaultLimits } from "../../../../server/limits.ts";
 import { dueKey, tokenAt, valueKeyOfJob } from "../../../../server/state/commands/job-rows.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
-import { JobScene, testWithAndWithoutHold, testScene, type JobJson } from "./job-scene.ts";
+import { JobScene, testScene, type JobJson } from "./job-scene.ts";
 
 const { jobBatchMax } = defaultLimits;
 const numbers = (length: number): string[] => Array.from({ length }, (_, at) => String(at));
@@ -99,44 +99,36 @@ testScene("a batch takes only as many large values as fit into its answer", asyn
   for (const count of [1, 2, 1]) assert.is((await next(scene, { take: 10 })).jobs.length, count);
 });
 
-testWithAndWithoutHold(
-  "a batch ends jobs without a try or a value, and skips other keys",
-  async (scene) => {
-    await addAll(scene, ["used up"], { retry: [] });
-    await next(scene, { take: 1, ttl: "1s" });
-    await scene.run(1_100);
-    for (const key of ["mail/due/!", "mail/due/#", "mail/due/$", "mail/due/00000000000001-a"]) {
-      await scene.store.put(key, new Uint8Array());
-    }
-    await addAll(scene, ["good"]);
-    assert.equal(fieldOf((await next(scene, { take: 3 })).jobs, "value"), ["good"]);
-    assert.equal(await scene.count("mail%2Ffailed"), [1, 0]);
-    // Among records, a key without the value of a state belongs to the program.
-    assert.is(scene.store.rows.has("mail/due/00000000000001-a"), scene.store.hasJobRecords);
-  },
-);
+testScene("a batch ends jobs without a try or a value, and skips other keys", async (scene) => {
+  await addAll(scene, ["used up"], { retry: [] });
+  await next(scene, { take: 1, ttl: "1s" });
+  await scene.run(1_100);
+  for (const key of ["mail/due/!", "mail/due/#", "mail/due/$", "mail/due/00000000000001-a"]) {
+    await scene.store.put(key, new Uint8Array());
+  }
+  await addAll(scene, ["good"]);
+  assert.equal(fieldOf((await next(scene, { take: 3 })).jobs, "value"), ["good"]);
+  assert.equal(await scene.count("mail%2Ffailed"), [1, 0]);
+  // A key without the value of a state belongs to the program.
+  assert.ok(scene.store.rows.has("mail/due/00000000000001-a"));
+});
 
-testWithAndWithoutHold(
-  "a status counts no plain keys, and no jobs of a nested queue",
-  async (scene) => {
-    await scene.add("mail%2Fdue%2F1", "nested");
-    const keys = ["0", "2027-01-05", "_r099.1", "~1"];
-    // Under a hold, a key that ends in a token is a job until a take removes it.
-    if (scene.store.hasJobRecords) keys.push("00000000000001-a", "20270105120000-a");
-    for (const queue of ["mail", "mail/failed"])
-      for (const key of keys) await scene.store.put(dueKey(queue, key), Buffer.from('{"sum":7}'));
-    const counts = async () => {
-      const { due, delayed, taken, failed, oldestDueMs } = await scene.ok("GET", "mail/status");
-      return [due, delayed, taken, failed, oldestDueMs];
-    };
-    assert.equal(await counts(), [0, 0, 0, 0, 0]);
-    await addAll(scene, ["due"]);
-    await addAll(scene, ["delayed"], { delay: "1h" });
-    await scene.run(500);
-    assert.equal(await counts(), [1, 1, 0, 0, 500]);
-    assert.equal(await scene.count("mail"), [1, 1]);
-  },
-);
+testScene("a status counts no plain keys, and no jobs of a nested queue", async (scene) => {
+  await scene.add("mail%2Fdue%2F1", "nested");
+  const keys = ["0", "2027-01-05", "_r099.1", "~1", "00000000000001-a", "20270105120000-a"];
+  for (const queue of ["mail", "mail/failed"])
+    for (const key of keys) await scene.store.put(dueKey(queue, key), Buffer.from('{"sum":7}'));
+  const counts = async () => {
+    const { due, delayed, taken, failed, oldestDueMs } = await scene.ok("GET", "mail/status");
+    return [due, delayed, taken, failed, oldestDueMs];
+  };
+  assert.equal(await counts(), [0, 0, 0, 0, 0]);
+  await addAll(scene, ["due"]);
+  await addAll(scene, ["delayed"], { delay: "1h" });
+  await scene.run(500);
+  assert.equal(await counts(), [1, 1, 0, 0, 500]);
+  assert.equal(await scene.count("mail"), [1, 1]);
+});
 
 testScene(
   "jobs that are given back together are first again, in their order and with their tries",
@@ -256,7 +248,7 @@ testScene("a repeated request leaves out a job that another taker has by now", a
   assert.equal(fieldOf((await ask()).jobs, "value"), ["1"]);
 });
 
-testWithAndWithoutHold(
+testScene(
   "a job whose state would exceed the size of a value holds up no other job",
   async (scene) => {
     const state = JSON.stringify({ keysIfFailed: ["x".repeat(defaultLimits.valueBytesMax - 24)] });
@@ -265,9 +257,8 @@ testWithAndWithoutHold(
     await addAll(scene, ["good"]);
     assert.is((await scene.take("mail"))?.["value"], "good");
     // Such keys never become a record.
-    const { hasJobRecords, rows } = scene.store;
-    assert.equal(await scene.count("mail%2Ffailed"), [hasJobRecords ? 0 : 1, 0]);
-    assert.is(rows.has("mail/job/a"), hasJobRecords);
+    assert.equal(await scene.count("mail%2Ffailed"), [0, 0]);
+    assert.ok(scene.store.rows.has("mail/job/a"));
   },
 );
 

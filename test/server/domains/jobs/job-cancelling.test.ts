@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { JobScene, testScene, testWithAndWithoutHold } from "./job-scene.ts";
+import { JobScene, testScene } from "./job-scene.ts";
 
 const moves = [
   ["renew", { ttl: "1h" }],
@@ -52,7 +52,7 @@ testScene("`revision` spares a value that is replaced after the lookup", async (
   assert.is((await scene.job("q", "a"))?.["value"], "new");
 });
 
-testWithAndWithoutHold("only the present `revision` retries or cancels a job", async (scene) => {
+testScene("only the present `revision` retries or cancels a job", async (scene) => {
   const revisionNow = async () => Number((await scene.job("q", "a"))?.["revision"]);
   const retry = async (revision: number) =>
     (await scene.ok("POST", "q/retry", { id: "a", revision }))["retried"];

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MapRows } from "../../../../lab/state/map-rows.ts";
 import { reservedMs } from "../../../../server/domains/jobs/search-line.ts";
-import { JobScene, testScene, testWithAndWithoutHold } from "./job-scene.ts";
+import { JobScene, testScene } from "./job-scene.ts";
 
 /** Starts the requests one after the other. Returns the numbers of the requests that have ended, which grows. */
 async function idleWorkers(scene: JobScene, count: number, ask: () => Promise<unknown>) {
@@ -54,7 +54,7 @@ async function readsOf(work: () => Promise<unknown>): Promise<number> {
   return count;
 }
 
-testWithAndWithoutHold("each job wakes only the worker that has waited longest", async (scene) => {
+testScene("each job wakes only the worker that has waited longest", async (scene) => {
   const woken = await idleWorkers(scene, 50, awaitDue(scene));
   for (const expected of [[0], [0, 1], [0, 1, 2]]) {
     const listings = await listingsOf(scene, async () => {
@@ -68,14 +68,14 @@ testWithAndWithoutHold("each job wakes only the worker that has waited longest",
   }
 });
 
-testWithAndWithoutHold("many jobs wake as many workers at once", async (scene) => {
+testScene("many jobs wake as many workers at once", async (scene) => {
   const woken = await idleWorkers(scene, 50, awaitDue(scene));
   await addMany(scene, 30, (nth) => ({ priority: nth % 2 }));
   await settle(scene);
   assert.is(woken.length, 30);
 });
 
-testWithAndWithoutHold("workers that take nothing delay a job only once", async (scene) => {
+testScene("workers that take nothing delay a job only once", async (scene) => {
   const woken = await idleWorkers(scene, 20, awaitDue(scene));
   await scene.add("q", "");
   await settle(scene);

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { JobScene, testWithAndWithoutHold, testScene, type JobJson } from "./job-scene.ts";
+import { JobScene, testScene, type JobJson } from "./job-scene.ts";
 
 const pathOf = (job: JobJson | null, queue = "q"): string => `${queue}/${String(job?.["token"])}`;
 const pick = (json: JobJson | null, ...names: string[]) => names.map((name) => json?.[name]);
@@ -101,7 +101,7 @@ testScene(
   },
 );
 
-testWithAndWithoutHold(
+testScene(
   "a job from before the index is found, and a value without a state is no job",
   async (scene) => {
     const { id } = await scene.ok("POST", "q", { value: "old" });
@@ -114,7 +114,7 @@ testWithAndWithoutHold(
   },
 );
 
-testWithAndWithoutHold("a job that was taken before the index counts as taken", async (scene) => {
+testScene("a job that was taken before the index counts as taken", async (scene) => {
   await scene.add("q", "v");
   await scene.take("q");
   scene.dropIndex();

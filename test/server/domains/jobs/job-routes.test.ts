@@ -427,19 +427,18 @@ testScene("other keys below the name of a queue are no jobs", async (scene) => {
   assert.is(await scene.take("mail"), null);
 });
 
-for (const isHeld of [false, true])
-  test(`a job ${isHeld ? "loses its trace under a hold" : "keeps its trace"}`, async () => {
-    const scene = new JobScene(isHeld ? { featuresOf: "1.4.0" } : {});
-    const traceparent = `00-${"a".repeat(32)}-${"b".repeat(16)}-01`;
-    await scene.add("q", "alone", { traceparent });
-    const then = [{ op: "addJob", queue: "q", value: "joined", traceparent }];
-    await scene.ok("POST", "/v1/txn", { then });
-    const stored = [...scene.keys.values()].filter(({ value }) =>
-      Buffer.from(value).includes(traceparent),
-    );
-    assert.is(stored.length, isHeld ? 0 : 2);
-    const traces = (await scene.drain("q")).map((job) => job["traceparent"]);
-    assert.equal(traces, Array(2).fill(isHeld ? undefined : traceparent));
-  });
+test("a job keeps its trace", async () => {
+  const scene = new JobScene();
+  const traceparent = `00-${"a".repeat(32)}-${"b".repeat(16)}-01`;
+  await scene.add("q", "alone", { traceparent });
+  const then = [{ op: "addJob", queue: "q", value: "joined", traceparent }];
+  await scene.ok("POST", "/v1/txn", { then });
+  const stored = [...scene.keys.values()].filter(({ value }) =>
+    Buffer.from(value).includes(traceparent),
+  );
+  assert.is(stored.length, 2);
+  const traces = (await scene.drain("q")).map((job) => job["traceparent"]);
+  assert.equal(traces, Array(2).fill(traceparent));
+});
 
 test.run();

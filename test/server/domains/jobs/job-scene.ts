@@ -17,15 +17,6 @@ export function testScene(name: string, run: (scene: JobScene) => Promise<void>)
   test(name, () => run(new JobScene()));
 }
 
-/** Adds the test twice: for jobs as records, and for jobs as keys. */
-export function testWithAndWithoutHold(
-  name: string,
-  run: (scene: JobScene) => Promise<void>,
-): void {
-  testScene(name, run);
-  test(`under a hold, ${name}`, () => run(new JobScene({ featuresOf: "1.4.0" })));
-}
-
 /** A store whose time goes on only when the test says so. */
 export class JobScene {
   readonly store: TestStore;

@@ -149,10 +149,4 @@ test("a copy of a parent in another queue cancels no child of the original", asy
   assert.equal(await scene.count("kids"), [2, 0]);
 });
 
-test("under a hold, the children of a cancelled parent continue", async () => {
-  const { scene, cancel } = await parentScene(new JobScene({ featuresOf: "1.4.0" }));
-  assert.is((await cancel()).json["cancelled"], true);
-  assert.equal([await scene.job("q", "j"), await scene.count("kids")], [null, [2, 0]]);
-});
-
 test.run();

@@ -10,7 +10,7 @@ import {
   tokenOf,
   ordinalMax,
 } from "../../../../server/state/commands/job-rows.ts";
-import { JobScene, testWithAndWithoutHold, type JobJson } from "./job-scene.ts";
+import { JobScene, testScene, type JobJson } from "./job-scene.ts";
 
 const valuesIn = async (scene: JobScene) => (await scene.drain("q")).map((job) => job["value"]);
 const addJob = (value: string, more = {}) => ({ op: "addJob", queue: "q", value, ...more });
@@ -83,7 +83,7 @@ test("a repeated transaction gets one result for a job that was two puts", async
   assert.equal([results.map(({ value }) => value), await valuesIn(scene)], [[undefined, 1], ["a"]]);
 });
 
-testWithAndWithoutHold("the keys of a program give no job an invalid token", async (scene) => {
+testScene("the keys of a program give no job an invalid token", async (scene) => {
   const last = tokenOf({ lane: "", dueMs: scene.store.timeMs, ordinal: ordinalMax, id: "z" });
   for (const key of [last, `${last}?`])
     scene.store.set(`q/due/${key}`, Buffer.from('{"attempt":0}'));

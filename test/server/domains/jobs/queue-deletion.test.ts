@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { type JobScene, testWithAndWithoutHold } from "./job-scene.ts";
+import { type JobScene, testScene } from "./job-scene.ts";
 
 /** Resolves to the number of deleted jobs. */
 async function deleteQueue(scene: JobScene): Promise<number> {
@@ -22,22 +22,19 @@ const kinds = {
 };
 
 for (const [kind, optionsOf] of Object.entries(kinds)) {
-  testWithAndWithoutHold(
-    `a deletion of ${kind} leaves nothing, and counts each once`,
-    async (scene) => {
-      for (let nth = 0; nth < 300; nth++) await scene.add("q", "v", optionsOf(nth));
-      await scene.take("q");
-      const suspended = String((await scene.take("q"))?.["token"]);
-      await scene.ok("POST", `q/${suspended}/suspend`, { wakeAt: 1 });
-      await scene.ok("POST", "q/pause");
-      const others = Array.from({ length: 200 }, (_, nth) => `q/due/note${1_000 + nth}`);
-      for (const key of others)
-        await scene.ok("POST", "/v1/txn", { then: [{ op: "put", key, value: "v" }] });
-      const deleted = await deleteQueue(scene);
-      assert.equal([...scene.keys.keys()].filter((key) => key.includes("q/")).sort(), others);
-      assert.is(deleted, 300);
-    },
-  );
+  testScene(`a deletion of ${kind} leaves nothing, and counts each once`, async (scene) => {
+    for (let nth = 0; nth < 300; nth++) await scene.add("q", "v", optionsOf(nth));
+    await scene.take("q");
+    const suspended = String((await scene.take("q"))?.["token"]);
+    await scene.ok("POST", `q/${suspended}/suspend`, { wakeAt: 1 });
+    await scene.ok("POST", "q/pause");
+    const others = Array.from({ length: 200 }, (_, nth) => `q/due/note${1_000 + nth}`);
+    for (const key of others)
+      await scene.ok("POST", "/v1/txn", { then: [{ op: "put", key, value: "v" }] });
+    const deleted = await deleteQueue(scene);
+    assert.equal([...scene.keys.keys()].filter((key) => key.includes("q/")).sort(), others);
+    assert.is(deleted, 300);
+  });
 }
 
 test.run();

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { JobScene, testWithAndWithoutHold, type JobJson } from "./job-scene.ts";
+import { JobScene, testScene, type JobJson } from "./job-scene.ts";
 
 function sceneAt(date: string): JobScene {
   const scene = new JobScene();
@@ -267,7 +267,7 @@ test("wrong times are rejected by name", async () => {
   assert.is(scene.store.writes, 0);
 });
 
-testWithAndWithoutHold(
+testScene(
   "a schedule can be declared again after a program has deleted its state",
   async (scene) => {
     const put = () => scene.ok("PUT", "q/schedule?name=s", { every: "1s", value: "v" });

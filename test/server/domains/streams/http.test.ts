@@ -233,12 +233,4 @@ test("the condition on a job holds for its taker, and for no earlier taker", asy
   assert.equal([await holds(first), await holds(second)], [false, true]);
 });
 
-test("under a hold, every request gets 501", async () => {
-  const scene = new Scene(new TestStore({ featuresOf: "1.4.0" }));
-  for (const request of ["PUT s", "POST s", "DELETE s", "GET s", "GET s?offset=-1&live=sse"]) {
-    const headers = request === "POST s" ? closing : {};
-    assert.is(await scene.outcome(request, headers), "501 feature", request);
-  }
-});
-
 test.run();

@@ -203,16 +203,16 @@ test("after a log without the baseline, the writes of leader and follower wait f
 
 test("a peer without the baseline is refused with the step that it needs", () => {
   const peer = { nodeId: nodeId(2), incarnation: "", clusterId: null, members: [], revision: 0 };
-  const older = baseline.filter((name) => name !== "step-records");
-  assert.is(lackOfBaseline({ ...peer, features: baseline, featuresOf: "1.4.0" }, nodeId(1)), null);
+  const older = baseline.filter((name) => name !== "job-records");
+  assert.is(lackOfBaseline({ ...peer, features: baseline, featuresOf: "2.0.0" }, nodeId(1)), null);
   for (const old of [peer, { ...peer, features: older }])
     assert.match(
       lackOfBaseline(old, nodeId(1))?.detail ?? "",
-      /^node 2 .* back on node 1, and upgrade each node to 1\.4\.0 first/,
+      /^node 2 .* back on node 1, and upgrade each node to 2\.0\.0 first/,
     );
   assert.match(
-    lackOfBaseline({ ...peer, features: older, featuresOf: "1.3.0" }, nodeId(1))?.detail ?? "",
-    "back on node 1, and restart each node on 1.4.0 without the hold first",
+    lackOfBaseline({ ...peer, features: older, featuresOf: "1.4.0" }, nodeId(1))?.detail ?? "",
+    "back on node 1, and end the hold by restarting each node on 2.0.0 without it first",
   );
 });
 

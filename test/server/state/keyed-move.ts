@@ -1,7 +1,4 @@
-/**
- * Moves a job during a hold to 1.4.0, whose state machine has no `moveJob`. The node reads the job, asks `destinationOf`, and writes
- * its keys. The transaction requires that the job still has its token, so that of two callers only one moves it.
- */
+/** The transaction with which a node of 1.4.0 moves a job. Its state machine has no `moveJob`, so the node writes the keys of the job. */
 
 import {
   dueKey,
@@ -14,20 +11,16 @@ import {
   tokenOf,
   type JobClocks,
   type JobState,
-} from "../../state/commands/job-rows.ts";
-import type { Row } from "../../state/commands/row.ts";
+} from "../../../server/state/commands/job-rows.ts";
+import type { Row } from "../../../server/state/commands/row.ts";
 import type {
   MoveJobOperation,
   TransactionCommand,
   TransactionOperation,
-} from "../../state/commands/transaction.ts";
-import { destinationOf } from "../../state/jobs/job-moves.ts";
-import { keptMsOf } from "../../state/jobs/job-state.ts";
-import { notApplied, type Failure } from "../../store/failure.ts";
-import { clocksOf, recentClocks } from "../../store/job-surroundings.ts";
-import { hasToken, remove } from "./job-moves.ts";
-import { dueMsOf } from "./job-search.ts";
-import type { QueueAccess } from "./queue-access.ts";
+} from "../../../server/state/commands/transaction.ts";
+import { destinationOf } from "../../../server/state/jobs/job-moves.ts";
+import { keptMsOf } from "../../../server/state/jobs/job-state.ts";
+import { hasToken, remove } from "../../../server/domains/jobs/job-moves.ts";
 
 export interface KeyedJob {
   /** Null if no job has the token. The transaction then says so. */
@@ -96,40 +89,4 @@ export function keyedMoveOf(asked: Move, job: KeyedJob): TransactionCommand {
     });
   }
   return transaction;
-}
-
-/** Reads what the move needs. A repeated request must get as far as the transaction, because its first try may have moved the job. */
-export async function readKeyedMove(
-  access: QueueAccess,
-  asked: Move,
-  givenFirstMs?: number,
-): Promise<TransactionCommand | Failure> {
-  const [{ store, node }, { queue, token }] = [access, asked];
-  const recent = await recentClocks(store, node);
-  if ("ok" in recent) return recent;
-  const state = await store.get(dueKey(queue, token));
-  if (!state.ok) return notApplied(state);
-  const job = { state: state.row, clocks: clocksOf(node) };
-  const to = destinationIn(asked, job);
-  if ("keys" in to || to.queue !== queue) {
-    const value = await store.get(jobValueKey(queue, partsOfToken(token)?.id ?? ""));
-    return value.ok ? keyedMoveOf(asked, { ...job, found: value.row }) : notApplied(value);
-  }
-  if (to.dueMs !== "first") return keyedMoveOf(asked, job);
-  const firstMs = givenFirstMs ?? (await timeBeforeAll(access, [token]));
-  return typeof firstMs === "number" ? keyedMoveOf(asked, { ...job, firstMs }) : firstMs;
-}
-
-/** A job that is due at this time is due now, and before all others in the lanes of `tokens`. */
-export async function timeBeforeAll(
-  { store, node, queue }: QueueAccess,
-  tokens: readonly string[],
-): Promise<number | Failure> {
-  const times: number[] = [];
-  for (const lane of new Set(tokens.map((token) => partsOfToken(token)?.lane ?? ""))) {
-    const listed = await store.list({ prefix: dueKey(queue, lane), limit: 1 });
-    if (!listed.ok) return notApplied(listed);
-    times.push(...listed.rows.map(({ key }) => dueMsOf(queue, key, clocksOf(node))));
-  }
-  return Math.min(node.replica.logTime.ms, ...times) - 1;
 }

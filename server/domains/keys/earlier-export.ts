@@ -1,0 +1,47 @@
+/**
+ * Rejects the pages of `kv export` of 1.4.0. That command only lists keys, so its export would lack jobs and streams without an error.
+ *
+ * Its requests have neither `Accept` nor `User-Agent`, also behind a proxy. Another program can send the same request, so a page
+ * is rejected only if the export would be incomplete.
+ */
+
+import type { RequestHead } from "../../api/http/answer.ts";
+import { jobOfKey } from "../../state/commands/job-rows.ts";
+import { streamRowsPrefix } from "../../state/streams/stream-rows.ts";
+import { badRequest, type Failure } from "../../store/failure.ts";
+import type { Store } from "../../store/store.ts";
+
+const pageRows = 1_000;
+
+interface ListQuery {
+  readonly prefix?: string | undefined;
+  readonly cursor?: string | undefined;
+  readonly limit?: number | undefined;
+}
+
+const ofExport: ReadonlySet<string> = new Set(["prefix", "cursor", "limit", "revision"]);
+
+export const mayBeEarlierExport = (query: ListQuery, { headers }: RequestHead): boolean =>
+  query.limit === pageRows &&
+  !headers.has("accept") &&
+  !headers.has("user-agent") &&
+  Object.entries(query).every(([name, value]) => value === undefined || ofExport.has(name));
+
+/** Null if the page leaves out nothing. */
+export async function incompleteExport(
+  store: Pick<Store, "list">,
+  { prefix = "", cursor }: ListQuery,
+): Promise<Failure | null> {
+  const [keys, streams] = await Promise.all([
+    store.list({ prefix, after: cursor ?? null, limit: pageRows, keysOnly: true, withJobs: true }),
+    store.list({ prefix: streamRowsPrefix + prefix, limit: 1, keysOnly: true }),
+  ]);
+  if (!keys.ok) return keys;
+  if (!streams.ok) return streams;
+  if (streams.rows.length === 0 && keys.rows.every(({ key }) => jobOfKey(key) === null))
+    return null;
+  return badRequest(
+    "kv export of 1.4.0 would leave out jobs or streams; upgrade kv. If this is another program, add jobs=false",
+    "jobs",
+  );
+}
