@@ -16,10 +16,11 @@ import {
   subjectOf,
   type Path,
 } from "./parts.ts";
-import { lostPlaceOf, withoutFilledNulls } from "./respelling.ts";
+import { lostPlaceOf, withBlanksAsNull, withoutFilledNulls } from "./respelling.ts";
 import { isSameJson } from "./same-json.ts";
 import { checkOf, type Check, type StandardSchema } from "./schema.ts";
 import { NoJson, problemOf, storedJson, type JsonLimits } from "./stored-json.ts";
+import { hasUnseenParts } from "./unseen-parts.ts";
 import { valueBytesOf } from "./value-bytes.ts";
 import { inputOf } from "./schema-input.ts";
 
@@ -49,6 +50,7 @@ export const plainConversion = <T>({ unknownFields }: JsonOptions): Conversion<T
 
 const inputAdvice = "correct the value or the schema";
 const dateAdvice = `${inputAdvice}; a Date is stored as text, so it needs a schema such as z.coerce.date()`;
+const bigintAdvice = `${inputAdvice}; a bigint is stored as a number, so it needs a schema such as z.coerce.bigint()`;
 const outputAdvice =
   "a schema must accept its own output unchanged; for a conversion, use z.codec or a codec of your own";
 
@@ -70,22 +72,30 @@ export function schemaConversion<T>(
       jsonOf(inputOf(schema as object, value), { instances: true, smallBigints: true }),
     written(value) {
       const input = this.textOf(value);
-      const output = readBack(this, input, /\d\.\d{3}Z"/.test(input) ? dateAdvice : inputAdvice);
+      // The search for the advice is too slow for every write.
+      const read = attempt(() => this.decode(bytesOf(input)).value);
+      const output = read === null ? readBack(this, input, adviceFor(value, input)) : read.value;
       if (output === undefined)
         throw new TypeError("the schema returns undefined; let it return the value");
-      const lost = lostPlaceOf(value, output) ?? coercedNullIn(this, value, output);
-      if (lost !== null) {
-        const advice =
-          "or write schema.parse(value) if you intend that; write it by `update` or with `ifMatch`, because a plain put of a rebuilt value replaces hidden fields";
-        throw new TypeError(
-          `the schema would change or drop ${subjectOf(lost)}; ${inputAdvice}, ${advice}`,
-        );
-      }
+      const lostIn = (given: T) => lostPlaceOf(given, output) ?? coercedNullIn(this, given, output);
+      const lost = lostIn(value) && lostIn(withBlanksAsNull(value, output) as T);
+      if (lost !== null) throw changeError(value, lost);
       const text = this.textOf(output);
       if (text !== input) checkReadBack(this, { text, output }, outputAdvice);
       return { bytes: bytesOf(text) };
     },
   };
+}
+
+const adviceFor = (value: unknown, json: string): string =>
+  /\d\.\d{3}Z"/.test(json) ? dateAdvice : hasBigint(value) ? bigintAdvice : inputAdvice;
+
+function changeError(value: unknown, lost: Path): TypeError {
+  const advice = `${inputAdvice}, or write schema.parse(value) if you intend that`;
+  const care = hasUnseenParts(value)
+    ? "; write it by `update` or with `ifMatch`, because a plain put of a rebuilt value replaces hidden fields"
+    : "";
+  return new TypeError(`the schema would change or drop ${subjectOf(lost)}; ${advice}${care}`);
 }
 
 /** A schema may treat `null` as absence, but not turn it into a value of its own, such as 0 or the year 1970. */

@@ -122,6 +122,10 @@ export function withTokens<T>(value: T, reading: Reading, hides: boolean): T {
 const originOf = (part: unknown): Origin | undefined =>
   ((part as Marked | null | undefined)?.[tokenKey] ?? tokens.get(part as object))?.();
 
+/** Whether a value, which must have no cycle, comes from a read that has hidden some of its parts. */
+export const hasUnseenParts = (value: unknown): boolean =>
+  hasParts(value) && (tokenKey in value || Object.values(value).some(hasUnseenParts));
+
 /** The read that has returned this whole value. */
 export function readingOf(value: unknown): Reading | undefined {
   const origin = originOf(value);
