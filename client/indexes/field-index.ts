@@ -46,6 +46,7 @@ import { firstLiveRow } from "./first-row.ts";
 import {
   checkDeletedQuery,
   checkedFlag,
+  checkNamesKey,
   definitionParameters,
   fieldParameters,
 } from "./index-parameters.ts";
@@ -249,11 +250,12 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     return indexListing(pages, ({ key }) => key.slice(this.#definition.prefix.length));
   }
 
-  /** Resolves to the first item that `list` would yield, or to undefined. Like `get`, it finds no overdue key. */
+  /** Resolves to the first item that `list` would yield, or to undefined. Like `get`, it finds no overdue key. A unique index rejects null. */
   async first(
     query?: IndexSelection<Values> & Omit<IndexListOptions, "limit" | "cursor">,
   ): Promise<Item | undefined> {
     const given: GivenQuery = checkOptions("index.first", query ?? {});
+    if (this.#definition.unique === true) checkNamesKey(given, "index.first");
     const [source, call] = [this.#source(given), onlySignal(given)];
     const page = { ...this.#pageOptions(given), limit: 1 };
     const ask = (read: RecencyOptions) =>
@@ -285,6 +287,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
       }
       const given: GivenQuery = checkOptions("index.deleteMatches", query);
       checkDeletedQuery(given);
+      if (this.#definition.unique === true) checkNamesKey(given, "index.deleteMatches");
       const pages = this.#pages(given, { keysOnly: true, once: false });
       const txn = () => this.#port.keys.txn(plainView);
       return deletePages(pages, { txn, effect, call: onlySignal(given) });

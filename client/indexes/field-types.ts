@@ -77,7 +77,7 @@ interface Bounds<T> {
 }
 
 type Equals<Fixed extends readonly unknown[]> = Fixed extends readonly []
-  ? { readonly equals?: readonly [] | undefined }
+  ? { readonly equals?: readonly [] }
   : { readonly equals: Readonly<Fixed> };
 
 /** The tuples of the first 0, 1, 2, … of the `Values`. */
@@ -90,7 +90,7 @@ type VaryingEquals<
   Values extends readonly unknown[],
   Needed extends readonly unknown[],
 > = Needed extends readonly []
-  ? { readonly equals?: Prefixes<Values> | undefined }
+  ? { readonly equals?: Prefixes<Values> }
   : { readonly equals: Extract<Prefixes<Values>, readonly [...Needed, ...unknown[]]> };
 
 /** `equals` has the values of the first fields, and `start` and `end` bound the next field. Without a bound, the number of values may vary. */
@@ -99,7 +99,7 @@ export type IndexSelection<
   Fixed extends readonly unknown[] = [],
   Needed extends readonly unknown[] = [],
 > = number extends Values["length"]
-  ? { readonly equals?: readonly FieldValue[] | undefined } & Bounds<FieldValue>
+  ? { readonly equals?: readonly FieldValue[] } & Bounds<FieldValue>
   : Values extends readonly [infer Next, ...infer Rest]
     ? [Next] extends [ElementField<infer Element>]
       ? IndexSelection<Rest, [...Fixed, Element], [...Fixed, Element]>

@@ -104,6 +104,14 @@ export function checkDeletedQuery(query: GivenSelection & { readonly limit?: unk
   throw badArgument(`deleteMatches would delete all keys of the index; ${advice}`, "equals");
 }
 
+/** Null is what a missing parameter of a URL becomes. In a unique index, it would select the keys that lack the field. */
+export function checkNamesKey({ equals }: GivenSelection, method: string): void {
+  if (!Array.isArray(equals) || !equals.includes(null)) return;
+  const advice = "set the value, or use `list` for the keys that lack the field";
+  const detail = `\`equals\` in ${method} has null, which names no key of a unique index; ${advice}`;
+  throw badArgument(detail, "equals");
+}
+
 function equalsJson(equals: unknown): string {
   if (!Array.isArray(equals)) {
     const advice = 'use an array with the values of the first fields, such as ["red"]';
@@ -126,7 +134,7 @@ function problemOfField(value: unknown): string | null {
   if (value === null || typeof value === "string" || typeof value === "boolean") return null;
   if (typeof value === "number")
     return Number.isFinite(value) ? null : `${value}; use a finite number`;
-  if (value === undefined) return "undefined; use null to find the values that lack the field";
+  if (value === undefined) return "undefined; set the value";
   if (typeof value === "bigint") return "a bigint; use the number or the string that is stored";
   if (isDate(value)) return "a Date; use the stored form, such as toISOString() or getTime()";
   return "this type of value; use a string, a number, a boolean or null";

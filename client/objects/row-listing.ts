@@ -61,7 +61,7 @@ interface RowBounds {
 /** Null if no row can be selected. */
 export function rowBounds(base: string, options: RowsOptions): RowBounds | null {
   const { reverse = false } = options;
-  // Over HTTP, a missing argument may be null.
+  // Over HTTP, a missing bound may be null.
   const keyOf = (key: string | null = null): string | undefined =>
     key === null ? undefined : base + key;
   const after = keyOf(options.after);

@@ -27,7 +27,7 @@ export function checkOptions<T extends object>(method: CheckedMethod, options: T
   for (const name of checkedMethods[method].rejected)
     if (isNarrowing(name, given[name])) throw unknownOption(method, name);
   checkGuards(method, given);
-  // In other calls, these names are revisions, or values of an index. The bounds of `rows.list` are often arguments of a
+  // In other calls, these names are revisions, or values of an index. `start` and `end` of `rows.list` are often arguments of a
   // method, and JSON turns a missing argument into null.
   const hasBounds = names.includes("prefix")
     ? method !== "rows.list"

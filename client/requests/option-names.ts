@@ -39,7 +39,7 @@ export interface Declaration<Name extends string = string> {
   readonly outcome: "not_applied" | undefined;
   /** The unknown options that are rejected even if they are inherited. */
   readonly rejected: readonly string[];
-  readonly guards?: Guards;
+  readonly guards: Guards;
 }
 
 /**
@@ -51,17 +51,23 @@ type Guards = Readonly<Record<string, readonly string[]>>;
 const guarded = <Name extends string>(
   declaration: Declaration<Name>,
   guards: Guards,
-): Declaration<Name> => ({ ...declaration, guards });
+): Declaration<Name> => ({ ...declaration, guards: { ...declaration.guards, ...guards } });
 
 const conditionGuards = { ifMatch: ["ifNoneMatch"], ifNoneMatch: ["ifMatch"] };
 const boundGuards = { prefix: [], start: [], end: [], after: [], revision: [] };
 
+/** Without its `prefix` or its `equals`, a call would select the keys of others. Only a watch has `key` beside `prefix`. */
+const selectionGuards = (names: readonly string[]): Guards => ({
+  ...(names.includes("prefix") && { prefix: ["key"] }),
+  ...(names.includes("equals") && { equals: [] }),
+});
+
 function reads<const Name extends string>(names: readonly Name[]): Declaration<Name> {
-  return { names, outcome: undefined, rejected: [] };
+  return { names, outcome: undefined, rejected: [], guards: selectionGuards(names) };
 }
 
 function writes<const Name extends string>(names: readonly Name[]): Declaration<Name> {
-  return { names, outcome: "not_applied", rejected: [] };
+  return { names, outcome: "not_applied", rejected: [], guards: selectionGuards(names) };
 }
 
 /** With an option of `narrowing`, a read shows only a part of what the deletion would remove. */
@@ -225,13 +231,14 @@ export const checkedMethods = {
   "stream.info": reads(call),
   "stream.read": reads([...call, "after", "live", "level", "maxStale"]),
   "series.get": reads([...read, ...timesOfSeries, "points"]),
+  "the selection of series.get": reads(["prefix"]),
   "series.list": reads(read),
   "series.levels": reads(read),
   "objects.list": reads([...call, "after", "limit"]),
   "objects.rows": reads([...call, ...rows]),
   "objects.pending": reads(call),
   "objects.failed": reads(call),
-  changes: reads([...call, "id", "since"]),
+  changes: guarded(reads([...call, "id", "since"]), { id: [] }),
   simulate: reads([...call, "edition", "seeds", "nodes", "objects", "keyspace"]),
   keyvStore: reads(["prefix"]),
   sessionStore: reads(["prefix", "ttl", "expiry"]),

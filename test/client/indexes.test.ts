@@ -293,6 +293,8 @@ export function checkTypes(kv: Client, objects: KindObjects<Player>): unknown {
     .list({ equals: ["open"] });
   const score = Date.now() > 0 ? 1 : undefined;
   ranking.list({ equals: score === undefined ? ["red"] : ["red", score], limit: 1 });
+  void ranking.count({ equals: score === undefined ? [] : ["red"] });
+  // @ts-expect-error an equality is never undefined
   void ranking.count({ equals: score === undefined ? undefined : ["red"] });
   // @ts-expect-error a bound needs a fixed number of values
   ranking.list({ equals: score === undefined ? ["red"] : ["red", score], start: 1 });

@@ -53,7 +53,7 @@ const lists: readonly [RowsOptions, string][] = [
   [{ start: "e", end: "a" }, ""],
   [{ limit: 0 }, ""],
   [{ after: null as never, limit: 1 }, "a"],
-  [{ prefix: null as never, start: "d", end: null as never }, "d e"],
+  [{ start: "d", end: null as never }, "d e"],
 ];
 
 test("a node and a client list the same ranges", () =>
