@@ -37,6 +37,7 @@ export async function printLines(
       if (event.type === "line" && (event.remark === undefined || mode === "json")) continue;
       await endLine();
       if (event.type === "over") return event.failure;
+      if (event.voidsEarlier !== undefined && !process.stdout.isTTY) return event.voidsEarlier;
       printStderr(event.remark ?? "");
     }
   }

@@ -55,7 +55,7 @@ scenario("the commands append, read, show, list, close and delete", async (scope
 });
 
 scenario(
-  "follow survives the death of its node, and says when the stream restarts",
+  "follow survives the death of its node, and joins no two attempts in a pipe",
   async (scope) => {
     const cluster = await Cluster.start(scope);
     const leader = await cluster.leader();
@@ -73,13 +73,9 @@ scenario(
     await onStream(kv, "reply", { value: "b" });
     await shows("ab");
     await onStream(kv, "reply", restart, { value: "c" });
-    await shows("abc");
-    await onStream(kv, "reply", { close: true });
-    assert.is((await child.endsWithin(formationMs)).code, 0);
-    assert.match(
-      withoutOffsets(child.stderr),
-      /^\(the stream has restarted.*\n\(closed, offset #\)\n$/,
-    );
+    assert.is((await child.endsWithin(formationMs)).code, 1);
+    assert.is(child.stdout, "ab");
+    assert.match(child.stderr, /^kv: the stream has restarted.*-o json/);
   },
 );
 
@@ -91,13 +87,16 @@ scenario("on a standby, follow learns of a restart and of a deletion", async (sc
   const standby = await startStandby(scope, cluster.node(1));
   await assertCaughtUp(standby, cluster);
   const KV_ENDPOINTS = urlOfNode(standby);
-  const child = kvProcessAt(scope, cluster, "stream follow reply --level local", { KV_ENDPOINTS });
-  await until("follow prints a", formationMs, () => child.stdout === "a");
+  const line = "stream follow reply --level local -o json";
+  const child = kvProcessAt(scope, cluster, line, { KV_ENDPOINTS });
+  await until("follow prints a", formationMs, () => child.stdout.includes('"a"'));
   await onStream(kv, "reply", restart, { value: "b" });
-  await until("follow prints b", formationMs, () => child.stdout === "ab");
+  await until("follow prints b", formationMs, () =>
+    /"a".*\n\{"restart":true\}\n.*"b"/s.test(child.stdout),
+  );
   await onStream(kv, "reply", { op: "deleteStream" });
   assert.is((await child.endsWithin(formationMs)).code, 1);
-  assert.match(child.stderr, /has restarted.*\n.*does not exist, was deleted/);
+  assert.match(child.stdout + child.stderr, "does not exist, was deleted");
 });
 
 test.run();

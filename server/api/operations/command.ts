@@ -123,6 +123,8 @@ export interface StreamLine {
   readonly bytes?: Uint8Array;
   /** A note that follows the data. A shell command writes it to standard error. */
   readonly remark?: string;
+  /** Set if the earlier lines no longer count. A pipe of text cannot take them back, so a shell command ends with this failure. */
+  readonly voidsEarlier?: Failure | undefined;
   readonly json: object;
 }
 

@@ -102,22 +102,31 @@ const restartLine: StreamLine = {
   text: null,
   remark: "(the stream has restarted; its earlier messages no longer count)",
   json: { restart: true },
+  voidsEarlier: {
+    ok: false,
+    code: "compacted",
+    detail:
+      "the stream has restarted, so the output so far no longer counts; run the command again without --after, or use -o json, which marks a restart",
+  },
 };
 
 /** Ends when the stream is closed, or when the signal aborts. After the first response, it outlasts any outage. */
 export async function* liveLines(store: CommandStore, reading: Reading): AsyncGenerator<Batch> {
   let [after, hasAnswered, waits] = [reading.after, false, false];
+  let hasMessages = (offsetOfText(after ?? "")?.at ?? 0) > 0;
   for (;;) {
     const read: Result<Page> = await readPage(store, { ...reading, after }, waits);
     const isGone = !read.ok && read.code === "compacted";
     const page = isGone ? await unlessRestarted(store, { ...reading, after }, read) : read;
     if (reading.signal?.aborted === true) return;
     if (page === null) {
-      yield [restartLine];
+      yield [hasMessages ? restartLine : { ...restartLine, voidsEarlier: undefined }];
       [after, waits] = [undefined, false];
     } else if (page.ok) {
       if (page.isClosed) return yield [{ ...pageLine(page), remark: endRemark(page) }];
-      if (page.offset !== after) yield [pageLine(page)];
+      const line = pageLine(page);
+      if (page.offset !== after) yield [line];
+      hasMessages ||= line.text !== null;
       [after, hasAnswered, waits] = [page.offset, true, page.isLast];
     } else if (hasAnswered && passing.has(page.code)) {
       const pause = store.signalAfter(retryPauseMs);
