@@ -1,22 +1,33 @@
 /** The messages of a stream as bytes. JSON messages travel as an array. Text and bytes have no borders between their appends. */
 
 import { joined, strictTextOf, textOf, bytesOf, type Value } from "../values/bytes.ts";
-import { readsJoined, type Codec } from "../values/codec.ts";
+import { jsonArgumentsOf, readsJoined, type Codec } from "../values/codec.ts";
 import { badArgument, decoded } from "../values/error.ts";
 import { encoding, formOf, jsonType } from "../values/forms.ts";
 import { JsonForm, type Form } from "../values/json-form.ts";
 import { parseExactJson, stringifyJson } from "../wire/users-json.ts";
 
+interface PageBody {
+  readonly contentType: string;
+  readonly bytes: Uint8Array;
+}
+
+export const isJsonType = (type: string): boolean => /^application\/json\s*(?:;|$)/i.test(type);
+
 export class MessageForm<T> {
   readonly contentType: string;
+  readonly isJson: boolean;
+  /** Whether a schema, or a codec of the program, decides what a reader sees of a message. */
+  readonly hasSchema: boolean;
   readonly #form: Form<T>;
-  readonly #isJson: boolean;
 
   constructor(codec: Codec<T>) {
     this.#form = formOf(codec);
-    this.#isJson = this.#form instanceof JsonForm;
-    this.contentType = this.#isJson ? jsonType : codec.contentType;
-    if (this.#isJson || readsJoined(codec)) return;
+    this.isJson = this.#form instanceof JsonForm;
+    const made = jsonArgumentsOf(codec);
+    this.hasSchema = this.isJson && (made === undefined || made.schema !== undefined);
+    this.contentType = this.isJson ? jsonType : codec.contentType;
+    if (this.isJson || readsJoined(codec)) return;
     const detail =
       "only JSON keeps the messages of a stream apart; use a schema, a codec of JSON, `text` or `bytes`";
     throw badArgument(detail, "codec");
@@ -25,25 +36,48 @@ export class MessageForm<T> {
   /** The message as it is now. Throws `bad_request`. */
   encode(message: T): Uint8Array {
     const encoded = encoding(() => this.#form.draft(message)());
-    return this.#isJson ? encoded : new Uint8Array(encoded);
+    return this.isJson ? encoded : new Uint8Array(encoded);
   }
 
   /** The value of one append with these results of `encode`. */
   valueOf(messages: readonly Uint8Array[]): Value {
-    return this.#isJson ? `[${messages.map(textOf).join(",")}]` : joined(messages);
+    return this.isJson ? `[${messages.map(textOf).join(",")}]` : joined(messages);
   }
 
-  /** The messages in a page of the stream `name`. Throws `undecodable`; a stream without a schema reads any JSON. */
-  decode(name: string, page: { readonly contentType: string; readonly bytes: Uint8Array }): T[] {
-    if (page.bytes.length === 0) return [];
-    return decoded(name, () => {
-      if (/^application\/json\s*(?:;|$)/i.test(page.contentType) !== this.#isJson)
-        throw new TypeError(
-          `the stream has the type ${page.contentType}; use a codec of that type`,
-        );
-      if (!this.#isJson) return [this.#form.read(page.bytes).value];
-      const messages = parseExactJson(strictTextOf(page.bytes)) as unknown[];
-      return messages.map((each) => this.#form.read(bytesOf(stringifyJson(each))).value);
+  /** Throws `undecodable` unless this form can read the stream `name`. A stream without a schema reads any JSON. */
+  checkType(name: string, contentType: string): void {
+    decoded(name, () => {
+      if (isJsonType(contentType) === this.isJson) return;
+      throw new TypeError(`the stream has the type ${contentType}; use a codec of that type`);
     });
+  }
+
+  /** The stored messages in a page of the stream `name`. Throws `undecodable`. */
+  split(name: string, { contentType, bytes }: PageBody): Uint8Array[] {
+    if (bytes.length === 0) return [];
+    this.checkType(name, contentType);
+    if (!this.isJson) return [bytes];
+    return decoded(name, () => {
+      const messages = parseExactJson(strictTextOf(bytes)) as unknown[];
+      return messages.map((each) => bytesOf(stringifyJson(each)));
+    });
+  }
+
+  /** Takes a result of `split`. Throws if it breaks the schema. */
+  decode(stored: Uint8Array): T {
+    return this.#form.read(stored).value;
+  }
+
+  /** The JSON of the result of `decode`, so it lacks the parts that the schema hides. */
+  shown(stored: Uint8Array): string {
+    const { value, shownText = stringifyJson(value) } = this.#form.read(stored);
+    if (shownText !== "null" || value === null) return shownText;
+    throw new TypeError("JSON cannot carry the output of the schema");
+  }
+
+  /** A page of JSON with the results of `shown`. Throws `undecodable`. */
+  shownPage(name: string, page: PageBody): string {
+    const messages = this.split(name, page).map((each) => decoded(name, () => this.shown(each)));
+    return `[${messages.join(",")}]`;
   }
 }

@@ -1,13 +1,14 @@
 /** The requests that read a stream. They take no slot, because a node may hold them. */
 
 import type { Transaction } from "../keys/transaction.ts";
-import type { Call } from "../requests/call.ts";
+import type { Call, Reply } from "../requests/call.ts";
 import type { CallOptions } from "../requests/options.ts";
 import type { Requests } from "../requests/port.ts";
 import { headerOf, notOfNode } from "../requests/reply.ts";
 import { escaped, queryText } from "../requests/request-parts.ts";
 import { errorOf } from "../values/error.ts";
 import { textOf } from "../values/bytes.ts";
+import type { MessageForm } from "./message-form.ts";
 
 export interface StreamPort {
   readonly requests: Requests;
@@ -23,6 +24,10 @@ export interface StreamSource {
   readonly name: string;
 }
 
+export interface TypedSource<T = unknown> extends StreamSource {
+  readonly form: MessageForm<T>;
+}
+
 export type StreamQuery = {
   readonly [Name in "offset" | "live" | "cursor" | "level" | "max_stale"]?: string | undefined;
 };
@@ -30,6 +35,8 @@ export type StreamQuery = {
 export interface StreamPage {
   readonly bytes: Uint8Array;
   readonly contentType: string;
+  /** The offset before the page. */
+  readonly from: string;
   /** The offset after the page. */
   readonly offset: string;
   /** Whether the stream had no later message. */
@@ -65,5 +72,19 @@ export async function fetchPage(
   if (offset === null) throw notOfNode();
   const isClosed = headerOf(reply, "stream-closed") === "true";
   const isAtEnd = isClosed || headerOf(reply, "stream-up-to-date") === "true";
-  return { bytes, contentType: headerOf(reply, "content-type") ?? "", offset, isAtEnd, isClosed };
+  const contentType = headerOf(reply, "content-type") ?? "";
+  const from = query.offset === "-1" ? oldestOffset(reply, offset) : (query.offset ?? offset);
+  return { bytes, contentType, from, offset, isAtEnd, isClosed };
+}
+
+/** The part of an offset that changes with a restart. */
+export const startOf = (offset: string): string | undefined => offset.split("_")[0];
+
+/** The position before the first append. */
+export const firstPosition: string = "0".repeat(14);
+
+/** The ETag of a page begins with the position of its first append, which is later if `keep` has deleted messages. */
+function oldestOffset(reply: Reply, next: string): string {
+  const [, at = firstPosition] = /"([0-9a-f]{14}):/.exec(headerOf(reply, "etag") ?? "") ?? [];
+  return `${startOf(next)}_${at}`;
 }

@@ -4,44 +4,30 @@
  *
  * Server-sent events come in pairs: `data`, and then `control` with the offset after that data. Only whole pairs are passed on.
  * So if a node dies, the next one continues after the last `control`, and the browser sees no gap and no repeat.
+ *
+ * If the stream has a schema, each message is decoded and written again. Otherwise the stored bytes pass unchanged.
  */
 
+import type { Reply } from "../requests/call.ts";
 import { bytesOf } from "../values/bytes.ts";
-import { badArgument, isOutage, KvError, objectIn } from "../values/error.ts";
-import { pause, untilSilent } from "../values/time.ts";
-import { callOf, type StreamQuery, type StreamSource } from "./stream-pages.ts";
+import { isOutage, KvError, objectIn } from "../values/error.ts";
+import { after, pause, untilSilent } from "../values/time.ts";
+import { isJsonType } from "./message-form.ts";
+import { bodyOf, checkIsRequest, guardHeaders, problem, problemOf } from "./route-responses.ts";
+import {
+  callOf,
+  fetchPage,
+  type StreamQuery,
+  type StreamSource,
+  type TypedSource,
+} from "./stream-pages.ts";
 import { retryPauseMs } from "./stream-reading.ts";
 
 /** Nodes send a comment at least every five seconds. After this time without one, the connection is lost. */
 const silenceMs = 15_000;
 
-/** Stored text runs no script with the origin of the application, and no cache or other site gets it. */
-const guardHeaders = {
-  "Cache-Control": "no-store, no-transform",
-  "Content-Security-Policy": "default-src 'none'; sandbox",
-  "Cross-Origin-Resource-Policy": "same-origin",
-  "X-Content-Type-Options": "nosniff",
-};
-
-const problems = {
-  400: ["bad_request", "`offset`, `live` or `cursor` is invalid"],
-  404: ["not_found", "there is no such stream"],
-  405: ["method_not_allowed", "this route only reads; use GET or HEAD"],
-  410: ["compacted", "the stream does not have this offset; read it again from -1"],
-  503: ["unreachable", "the stream cannot be read at the moment; retry"],
-} as const;
-
-function problem(status: keyof typeof problems, { method }: Request): Response {
-  const [code, detail] = problems[status];
-  const headers = {
-    ...guardHeaders,
-    "Content-Type": "application/problem+json",
-    ...(status === 405 && { Allow: "GET, HEAD" }),
-    ...(status === 503 && { "Retry-After": "1" }),
-  };
-  const body = method === "HEAD" ? null : JSON.stringify({ status, code, detail });
-  return new Response(body, { status, headers });
-}
+/** A long poll ends after this time, because `Bun.serve` closes a request that has been idle for 10 s. */
+const pollMs = 7_000;
 
 function passedHeaders(ofNode: Headers): Headers {
   const headers = new Headers(guardHeaders);
@@ -51,34 +37,57 @@ function passedHeaders(ofNode: Headers): Headers {
   return headers;
 }
 
-export async function responseTo(source: StreamSource, request: Request): Promise<Response> {
-  if (typeof (request as Partial<Request> | null)?.headers?.get !== "function")
-    throw badArgument(
-      "`request` is not a `Request` of `fetch`; in Hono, use `c.req.raw`",
-      "request",
-    );
+export async function responseTo(source: TypedSource, request: Request): Promise<Response> {
+  checkIsRequest(request);
+  const { name, form, port } = source;
   const { method, signal } = request;
   if (method !== "GET" && method !== "HEAD") return problem(405, request);
   const query = method === "GET" ? queryOf(request) : {};
   try {
-    await source.port.afterWrites(source.name, { signal });
+    await port.afterWrites(name, { signal });
     if (query.live === "sse") return await eventResponse(source, query, signal);
-    const call = { ...callOf(source, query, signal), method, also: [404, 410] } as const;
-    const ask = () => source.port.requests.ask(call);
-    // If a node dies late in a long poll, the next node lacks the time for a whole one.
-    const { status, headers, bytes } = await ask().catch((error: unknown) =>
-      call.waitMs !== undefined && KvError.is(error, "timeout") ? ask() : Promise.reject(error),
-    );
+    const { status, headers, bytes } = await (query.live === "long-poll"
+      ? poll(source, query, signal)
+      : port.requests.ask({ ...pageCall(source, query, signal), method }));
     if (status === 404 || status === 410) return problem(status, request);
-    const body = status === 204 || method === "HEAD" ? null : (bytes as BodyInit);
-    return new Response(body, { status, headers: passedHeaders(headers) });
+    const init = { status, headers: passedHeaders(headers) };
+    if (status === 204 || method === "HEAD") return new Response(null, init);
+    if (!form.hasSchema) return new Response(bytes as BodyInit, init);
+    const contentType = headers.get("content-type") ?? "";
+    return new Response(form.shownPage(name, { contentType, bytes }), init);
   } catch (error) {
-    if (isOutage(error) || KvError.is(error, "aborted")) return problem(503, request);
-    if (KvError.is(error, "bad_request")) return problem(400, request);
-    if (KvError.is(error, "not_found")) return problem(404, request);
-    if (KvError.is(error, "compacted")) return problem(410, request);
-    throw error;
+    return problemOf(error, request);
   }
+}
+
+const pageCall = (source: StreamSource, query: StreamQuery, signal: AbortSignal) => ({
+  ...callOf(source, query, signal),
+  also: [404, 410],
+});
+
+/** Ends the longer poll of the node after `pollMs`. A read that does not wait then gives the response. */
+async function poll(source: StreamSource, query: StreamQuery, signal: AbortSignal): Promise<Reply> {
+  const { requests } = source.port;
+  const elapsed = new AbortController();
+  const cancelTimer = after(pollMs, () => elapsed.abort());
+  let { offset } = query;
+  try {
+    // Both reads must begin at the same place.
+    if (offset === "now") ({ offset } = await fetchPage(source, { offset }, signal));
+    const ending = AbortSignal.any([signal, elapsed.signal]);
+    return await requests.ask(pageCall(source, { ...query, offset }, ending));
+  } catch (error) {
+    if (!elapsed.signal.aborted || !KvError.is(error, "aborted")) throw error;
+  } finally {
+    cancelTimer();
+  }
+  const { status, bytes, ...reply } = await requests.ask(pageCall(source, { offset }, signal));
+  const headers = new Headers(reply.headers);
+  // The protocol demands a cursor above that of the request.
+  const cursor = /^\d{1,15}$/.test(query.cursor ?? "") ? Number(query.cursor) : 0;
+  if (!headers.has("stream-closed")) headers.set("stream-cursor", String(cursor + 1));
+  const emptyLength = isJsonType(headers.get("content-type") ?? "") ? "[]".length : 0;
+  return { status: status === 200 && bytes.length <= emptyLength ? 204 : status, headers, bytes };
 }
 
 /** An `EventSource` needs no parameters. */
@@ -114,26 +123,14 @@ async function connect(
 }
 
 async function eventResponse(
-  source: StreamSource,
+  source: TypedSource,
   query: StreamQuery,
   signal: AbortSignal,
 ): Promise<Response> {
   const cancelled = new AbortController();
   const ending = AbortSignal.any([signal, cancelled.signal, source.port.closing]);
   const first = await connect(source, query, ending);
-  const texts = eventTexts(source, { first, query, ending });
-  const body = new ReadableStream<Uint8Array>(
-    {
-      async pull(controller) {
-        const { done, value } = await texts.next();
-        if (cancelled.signal.aborted) return;
-        if (done === true) controller.close();
-        else controller.enqueue(bytesOf(value));
-      },
-      cancel: () => cancelled.abort(),
-    },
-    { highWaterMark: 0 },
-  );
+  const body = await bodyOf(eventTexts(source, { first, query, ending }), cancelled);
   return new Response(body, { headers: passedHeaders(first.response.headers) });
 }
 
@@ -143,21 +140,24 @@ interface Following {
   readonly ending: AbortSignal;
 }
 
-/** Never throws. After an error it ends, and the next request of the browser gets the status of that error. */
+/** Throws only if its first page breaks the schema. After any other error it ends, and the next request of the browser gets that error. */
 async function* eventTexts(
-  source: StreamSource,
+  source: TypedSource,
   { first, query, ending }: Following,
 ): AsyncGenerator<string, void> {
   let { offset } = query;
+  let hasBegun = false;
   for (let open: Connection | null = first; !ending.aborted; open = null) {
     try {
       open ??= await connect(source, { ...query, offset }, ending);
-      for await (const { text, control } of wholeEvents(open)) {
-        yield text;
+      for await (const { events, control } of wholeEvents(open)) {
+        yield events.map((event) => `${shownEvent(source, event)}\n\n`).join("");
+        hasBegun = true;
         if (control?.["streamClosed"] === true) return;
         if (control !== null) offset = String(control["streamNextOffset"]);
       }
     } catch (error) {
+      if (open === first && !hasBegun && KvError.is(error, "undecodable")) throw error;
       // An `EventSource` would otherwise wait for seconds before it learns of a restart.
       if (KvError.is(error) && !isOutage(error)) return yield `retry: ${retryPauseMs}\n\n`;
       if (open === null) yield ":\n\n";
@@ -168,23 +168,36 @@ async function* eventTexts(
   }
 }
 
+/** Stored text has `data:` before each of its lines, so it cannot pass for another field. */
+function shownEvent({ name, form }: TypedSource, event: string): string {
+  if (!form.hasSchema) return event;
+  const lines = event.split("\n");
+  if (!lines.some((line) => /^event: ?data$/.test(line))) return event;
+  const isData = (line: string): boolean => line.startsWith("data:");
+  const stored = lines.filter(isData).map((line) => line.slice("data:".length));
+  const page = { contentType: form.contentType, bytes: bytesOf(stored.join("\n")) };
+  const shown = form.shownPage(name, page).replaceAll(/\r\n?|\n/g, "\ndata:");
+  const others = lines.filter((line) => !isData(line));
+  return others.toSpliced(1, 0, `data:${shown}`).join("\n");
+}
+
 /** Yields each `control` event together with the events before it, and each comment between such pairs. */
 async function* wholeEvents({ response, given }: Connection) {
   const chunks = response.body?.pipeThrough(new TextDecoderStream());
   if (chunks === undefined) return;
-  let [held, rest] = ["", ""];
+  let [held, rest] = [[] as string[], ""];
   for await (const chunk of untilSilent(chunks, silenceMs, given)) {
     const events = (rest + chunk).split("\n\n");
     rest = events.pop() ?? "";
     for (const event of events) {
-      const isComment = held === "" && event.startsWith(":");
-      held += `${event}\n\n`;
+      const isComment = held.length === 0 && event.startsWith(":");
+      held.push(event);
       // Stored text has `data:` before each of its lines. The flag `m` would also take U+2028 for the end of a line.
       const isControl = /(?:^|\n)event: ?control(?:\n|$)/.test(event);
       if (!isControl && !isComment) continue;
       const control = isControl ? objectIn(/(?:^|\n)data:([^\n]*)/.exec(event)?.[1] ?? "") : null;
-      yield { text: held, control };
-      held = "";
+      yield { events: held, control };
+      held = [];
     }
   }
 }

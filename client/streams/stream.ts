@@ -15,6 +15,8 @@
  *   stream-pages.ts       the requests that read
  *   stream-reading.ts     `read`: one page after the other, without a gap or a repeat
  *   stream-response.ts    `respond`: passes the protocol through a route of the application
+ *   chat-response.ts      `respondToChat`: a reply for the AI SDK, in the chunks of `chat-chunks.ts`
+ *   route-responses.ts    the headers, errors and bodies of both responses
  *   ../jobs/step-outputs.ts   the streams that a step writes, and restarts with each run
  */
 
@@ -27,9 +29,15 @@ import { dateMsOf, type ExpiryDate } from "../values/date.ts";
 import { badArgument, KvError } from "../values/error.ts";
 import { millisecondsOf, type Duration } from "../values/time.ts";
 import { stoppable } from "../watch/stoppable.ts";
+import { chatResponseTo } from "./chat-response.ts";
 import { MessageForm } from "./message-form.ts";
-import { fetchPage, type StreamPort, type StreamSource } from "./stream-pages.ts";
-import { batchesOf, type StreamBatch, type StreamReadOptions } from "./stream-reading.ts";
+import { fetchPage, type StreamPort, type TypedSource } from "./stream-pages.ts";
+import {
+  batchesOf,
+  guardingRestarts,
+  type StreamBatch,
+  type StreamReadOptions,
+} from "./stream-reading.ts";
 import { responseTo } from "./stream-response.ts";
 
 /** The settings that a stream gets if a call creates it. An existing stream keeps its settings. */
@@ -52,8 +60,7 @@ export interface StreamInfo {
 /** Names the method by which a job uses a stream as its output. */
 export const partsOfStream: unique symbol = Symbol("partsOfStream");
 
-export interface StreamParts<T> extends StreamSource {
-  readonly form: MessageForm<T>;
+export interface StreamParts<T> extends TypedSource<T> {
   /** The fields of each operation that may create the stream. */
   readonly fields: Omit<StreamOperation, "op">;
 }
@@ -139,27 +146,39 @@ export class Stream<T = unknown> {
   /**
    * Yields each message once and in order, in batches, until the stream is closed. After its first response, a live read outlasts
    * outages. Throws `not_found` if the stream is missing or gets deleted, and `compacted` if `keep` has deleted unread messages.
+   * It also throws `compacted` at a restart, if the caller has earlier messages and has never looked at `isRestart`.
    */
   read(options: StreamReadOptions = {}): AsyncGenerator<StreamBatch<T>, void> {
     const { after, live, signal, ...recency } = checkOptions("stream.read", options);
     if (typeof (live ?? true) !== "boolean") throw badArgument("`live` is true or false", "live");
     const offset = wellFormed(after ?? "-1", "after");
-    return stoppable((stop) =>
-      batchesOf(this.#parts, this.#parts.form, {
+    const { name, form } = this.#parts;
+    return stoppable((stop) => {
+      const batches = batchesOf(this.#parts, (stored) => form.decode(stored), {
         offset,
         isLive: live ?? true,
         recency: recencyParameters(recency),
         signal: signal ? AbortSignal.any([signal, stop]) : stop,
-      }),
-    );
+      });
+      return guardingRestarts(batches, { name, after: offset });
+    });
   }
 
   /**
    * Responds to a `GET` or `HEAD` of the Durable Streams protocol, or of an `EventSource`. The route must check first that its
-   * user may read the stream. Rejects if the nodes refuse this client, as with `forbidden`.
+   * user may read the stream. The response has only what the schema shows. Rejects with `undecodable` if a message breaks the
+   * schema, and if the nodes refuse this client, as with `forbidden`.
    */
   respond(request: Request): Promise<Response> {
     return responseTo(this.#parts, request);
+  }
+
+  /**
+   * Responds to a `POST` or a resuming `GET` of the AI SDK's `useChat` with the whole reply, and follows it. The messages are UI
+   * message chunks of that SDK, or strings. The route must check first that its user may read the stream.
+   */
+  respondToChat(request: Request): Promise<Response> {
+    return chatResponseTo(this.#parts, request);
   }
 
   [partsOfStream](): StreamParts<T> {

@@ -93,6 +93,8 @@ export interface KvErrorFields {
   readonly field?: string | undefined;
   /** With `undecodable`: the key of the value. */
   readonly key?: string | undefined;
+  /** With `undecodable` from a stream of JSON: the `after` that skips the message. */
+  readonly offset?: string | undefined;
   /** With `cross_shard`: two keys that cannot be in one request. */
   readonly keys?: readonly [string, string] | undefined;
   /** The shard that has failed, if the keyspace has several. */
@@ -130,6 +132,7 @@ export class KvError<Code extends KvErrorCode = KvErrorCode> extends Error {
   declare readonly outcome: Outcome | undefined;
   declare readonly field: string | undefined;
   declare readonly key: string | undefined;
+  declare readonly offset: string | undefined;
   declare readonly keys: readonly [string, string] | undefined;
   declare readonly shard: number | undefined;
   declare readonly revision: number | undefined;
@@ -183,6 +186,7 @@ export function errorWith<Code extends KvErrorCode>(
     outcome: error.outcome,
     field: error.field,
     key: error.key,
+    offset: error.offset,
     keys: error.keys,
     shard: error.shard,
     revision: error.revision,

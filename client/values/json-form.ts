@@ -34,6 +34,8 @@ export interface Read<T> {
   readonly reading: Reading | null;
   /** Whether the program has changed the value of this read in place. False or missing if that cannot be known. */
   readonly wasChanged?: () => boolean;
+  /** The JSON of `value`, without unseen parts. It is `null` if JSON cannot carry the value. Missing unless the form is JSON. */
+  readonly shownText?: string;
 }
 
 /**
@@ -104,6 +106,7 @@ export class JsonForm<T> implements Form<T> {
     const found = (shown: T, reading: Reading | null): Read<T> => ({
       value: shown,
       reading,
+      shownText,
       // A codec of the program may write a time or a nonce.
       wasChanged: () => isSame !== undefined && show(shown) !== shownText,
     });

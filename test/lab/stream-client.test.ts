@@ -3,11 +3,11 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { z } from "zod";
-import { bytes, json, text } from "../../client/client.ts";
+import { bytes, json, text, type Stream } from "../../client/client.ts";
 import { simulate } from "../../lab/simulate.ts";
 import { story, until } from "./job-scene.ts";
 import { rejection, relayedClient } from "./relayed-client.ts";
-import { follower, stored } from "./stream-scene.ts";
+import { follower, restart, stored } from "./stream-scene.ts";
 
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 
@@ -98,8 +98,68 @@ story("a trimmed offset is an error, and another stream is a restart", async (la
   assert.equal(await stored(stream), [3]);
   await stream.delete();
   await stream.append(4);
-  const { value } = await stream.read({ after: offset }).next();
-  assert.equal([value?.messages, value?.isRestart], [[4], true]);
+  let shown: unknown[] = [1];
+  for await (const { messages, isRestart } of stream.read({ after: offset, live: false }))
+    shown = [...(isRestart ? [] : shown), ...messages];
+  assert.equal(shown, [4]);
+});
+
+story("a reader that ignores `isRestart` never joins two attempts", async (lab) => {
+  const stream = lab.kv.stream("s");
+  await restart(lab, "a");
+  const reader = stream.read();
+  const { messages, offset } = (await reader.next()).value ?? {};
+  assert.equal(messages, ["a"]);
+  await restart(lab, "b");
+  const error = await rejection(reader.next());
+  assert.is(error.code, "compacted");
+  assert.match(error.message, "`isRestart`");
+
+  const saved = { offset, messages: [] as unknown[] };
+  const resume = async (): Promise<void> => {
+    for await (const batch of stream.read({ after: saved.offset, live: false })) {
+      saved.messages.push(...batch.messages);
+      saved.offset = batch.offset;
+    }
+  };
+  for (const _ of [1, 2]) assert.is((await rejection(resume())).code, "compacted");
+  assert.equal(saved.messages, []);
+});
+
+story("a restart is no error for a reader without earlier messages", async (lab) => {
+  const stream = lab.kv.stream("s");
+  await restart(lab);
+  const empty = await stream.info();
+  await stream.append("a");
+  const fromNow = stream.read({ after: "now" }).next();
+  await lab.sleep("1s");
+  await restart(lab, "b");
+  for (const next of [fromNow, stream.read({ after: empty?.offset }).next()])
+    assert.equal((await next).value?.messages, ["b"]);
+});
+
+story("a message that breaks the schema hides no other message", async (lab) => {
+  const any = lab.kv.stream("s", json(), { keep: "5s" });
+  await any.append(0);
+  await lab.sleep("10s");
+  const value = '[1, "two", 3]';
+  await lab.kv
+    .txn()
+    .do({ op: "appendStream", stream: "s", contentType: "application/json", value })
+    .commit();
+  await any.append(4);
+  const stream = lab.kv.stream("s", z.number());
+  const reader = stream.read({ live: false });
+  const first = (await reader.next()).value;
+  assert.equal(first?.messages, [1]);
+  const error = await rejection(reader.next());
+  assert.is(error.code, "undecodable");
+  assert.match(error.message, `after: "${error.offset}"`);
+  const from = async (source: Stream, after: string | undefined) =>
+    (await source.read({ after }).next()).value?.messages;
+  assert.equal(await from(stream, error.offset), [3, 4]);
+  assert.equal(await from(any, first?.offset), ["two", 3, 4]);
+  assert.is((await rejection(from(stream, first?.offset))).offset, error.offset);
 });
 
 story("a live read waits through silence, and ends with its signal or `return`", async (lab) => {
@@ -195,5 +255,53 @@ story(
     assert.equal(messagesIn(await events), [2]);
   },
 );
+
+story("`respond` passes on only what the schema shows", async (lab) => {
+  const [any, schema] = [lab.kv.stream("s"), z.object({ text: z.string(), id: z.bigint() })];
+  const value = '[{"text": "a\\n",\n "id": 12345678901234567890, "note": "secret"}]';
+  await lab.kv
+    .txn()
+    .do({ op: "appendStream", stream: "s", contentType: "application/json", value })
+    .commit();
+  const shown = '[{"text":"a\\n","id":12345678901234567890}]';
+  const inner = json(schema);
+  const own = { ...inner, decode: (all: Uint8Array) => inner.decode(all) };
+  const streams = [lab.kv.stream("s", schema), lab.kv.stream("s", own)];
+  for (const stream of streams) {
+    for (const query of ["", "?offset=-1&live=long-poll"])
+      assert.is(await (await stream.respond(get(query))).text(), shown);
+  }
+  assert.is(await (await any.respond(get())).text(), value);
+
+  const stream = lab.kv.stream("s", schema);
+  const events = (await stream.respond(get("", ofEventSource))).text();
+  await any.append({ note: "secret" });
+  assert.match(await events, `event: data\ndata:${shown}\nid:`);
+  assert.not.match(await events, "secret");
+  for (const request of [get(), get("", ofEventSource)])
+    assert.is((await rejection(stream.respond(request))).code, "undecodable");
+});
+
+story("a long poll of `respond` ends within 8 s, and misses no message", async (lab) => {
+  const stream = lab.kv.stream("s");
+  await stream.create();
+  const poll = (offset: string | null) => stream.respond(get(`?offset=${offset}&live=long-poll`));
+  for (const offset of ["-1", "now"]) {
+    const startMs = Date.now();
+    const { status, headers } = await poll(offset);
+    assert.ok(Date.now() - startMs < 8_000);
+    assert.equal([status, headers.get("stream-up-to-date")], [204, "true"]);
+    assert.match(headers.get("stream-cursor") ?? "", /^\d+$/);
+    assert.is(headers.get("stream-next-offset"), (await stream.info())?.offset);
+  }
+  for (const afterMs of [1_000, 6_990, 6_999, 7_000]) {
+    const polled = poll("now");
+    await lab.sleep(afterMs);
+    await stream.append(afterMs);
+    const first = await polled;
+    const last = first.status === 204 ? await poll(first.headers.get("stream-next-offset")) : first;
+    assert.equal(await last.json(), [afterMs]);
+  }
+});
 
 test.run();
