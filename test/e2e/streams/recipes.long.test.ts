@@ -32,7 +32,7 @@ interface Recipe {
   readonly stream: string;
 }
 
-/** Kills the first node while the program writes, and the second node while it waits for a message. */
+/** Kills the first node while the program writes, and the second node while it waits for a message. The program ends with its stream. */
 async function assertSurvives(scope: Scope, recipe: Recipe): Promise<void> {
   const { directory, command, file, code } = recipe;
   const cluster = await Cluster.start(scope);
@@ -57,6 +57,8 @@ async function assertSurvives(scope: Scope, recipe: Recipe): Promise<void> {
   await stream.append(count);
   await until("the last message", waitMs, () => printed().length > count || !program.isRunning);
   assert.equal(printed(), [...numbers, count], program.stderr);
+  await stream.close();
+  assert.is((await program.endsWithin(waitMs)).code, 0, program.stderr);
 }
 
 scenario("the recipe for TypeScript", async (scope) => {
