@@ -39,6 +39,7 @@ import { valueCopyOf } from "../values/value-bytes.ts";
 import { ttlText } from "../requests/request-parts.ts";
 import type { DeletionSelection, Selection } from "../values/selection.ts";
 import { millisecondsOf, type Duration } from "../values/time.ts";
+import type { ClientOrigin } from "../requests/endpoints.ts";
 import type { WriteCallOptions } from "../requests/options.ts";
 
 /** A condition on a key, a lock or an election. A key that does not exist has revision 0. */
@@ -184,7 +185,7 @@ export interface TransactionView<V, E> {
   /** The name of the keyspace, for errors and for `and`. */
   readonly keyspace?: string;
   /** An object that only the clients of one `connect` share. `and` compares it. */
-  readonly origin?: object;
+  readonly origin?: ClientOrigin;
 }
 
 /** An operation as the nodes get it, and the function with which its store shows the entries of its result. */

@@ -1,42 +1,73 @@
 /**
  * The reads of one run of a transaction's function. Each request has all earlier reads as its conditions, so the function sees
  * only a state that has existed, and needs no history. Requests go one at a time, and the gets that wait meanwhile share the next one.
+ *
+ * A list of the nodes shows an overdue key until the sweep, but a condition that names the key deletes it. So the run names each listed
+ * key that may be overdue. Its later requests name the listed key that expires first.
+ *
+ * A function may read a key past `tx`, and overwrite it through `tx`. That read becomes a condition too, or the update could be lost.
  */
 
 import type { CallOptions } from "../requests/options.ts";
 import { entryOfJson, type Entry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
+import { isSelected, type Selection } from "../values/selection.ts";
 import { onlyRevision, type Page } from "./listing.ts";
+import { onBehalfOf, type KeyWrite, type RunReads } from "./own-writes.ts";
 import type { Condition, Transaction } from "./transaction.ts";
 
 /** The nodes have these limits for the conditions of a transaction, and for the keys in its lists. */
 export const readsMax = 128;
 const listedKeysMax = 1_000;
+/** The nodes report this time to live for an overdue key. */
+const overdueTtlMs = 1;
+/** If overdue keys have taken places in a list, the next request asks for this number of further keys. */
+const relistedKeysMore = 128;
+/** A step may scan any number of keys past `tx`. The run remembers the last ones. */
+const readPastMax = 10_000;
 
 /** A list of keys, or a query of an index. */
 export interface TxListing {
   /** All listed keys have this prefix. */
   readonly prefix: string;
-  /** The other parts of the selection, as the condition `unchanged` has them. */
+  /** The other parts of the selection, as the condition `unchanged` has them. The query of an index has `fields`. */
   readonly selection: object;
   readonly pages: (limit: number, call: CallOptions) => AsyncIterable<Page>;
 }
 
 export type NewTransaction = () => Transaction<[], [], false>;
 
-export class TxReads {
+export interface ReadTerms {
+  readonly txn: NewTransaction;
+  /** The options of the reads. */
+  readonly call: CallOptions;
+}
+
+export class TxReads implements RunReads {
   /** They hold as long as no read is out of date. */
   readonly conditions: Condition[] = [];
-  /** The keys that the function has asked for. */
-  readonly asked = new Set<string>();
+  /** The conditions that the function has stated itself. */
+  stated: readonly Condition[] = [];
   /** Set if a read has found that an earlier one is out of date. */
   isStale = false;
   readonly #txn: NewTransaction;
   readonly #call: CallOptions;
+  /** The keys that the function has asked for. */
+  readonly #asked = new Set<string>();
   /** The entries for which a condition stands. */
   readonly #got = new Map<string, Entry | undefined>();
   readonly #listed = new Map<string, Entry>();
   #listedCount = 0;
+  /** A new key in one of these ranges enters a list. */
+  readonly #ranges: Selection[] = [];
+  /** A key with one of these prefixes may enter the query of an index. */
+  readonly #indexed: string[] = [];
+  /** The keys with such a prefix that the function has written past `tx`, in this run and the earlier ones. */
+  readonly #writtenPast: Set<string>;
+  /** The revisions of the keys that the function has read past `tx`. */
+  readonly #readPast = new Map<string, number>();
+  /** The listed key that expires first, for times to live and for dates, which follow two clocks. */
+  readonly #firstToExpire = new Map<"ttl" | "date", { entry: Entry; dueMs: number }>();
   /** The keys of the last run. The first request fetches them all. */
   #likely: readonly string[];
   /** The likely entries. No condition stands for them, so they are valid only until the next request. */
@@ -45,10 +76,62 @@ export class TxReads {
   #wanted: { readonly keys: Set<string>; readonly done: Promise<void> } | null = null;
   #lastRequest: Promise<unknown> = Promise.resolve();
 
-  constructor(txn: NewTransaction, call: CallOptions, likely: readonly string[]) {
+  constructor({ txn, call }: ReadTerms, last?: TxReads) {
     this.#txn = txn;
     this.#call = call;
-    this.#likely = likely;
+    this.#likely = last ? [...last.#asked].slice(0, readsMax) : [];
+    this.#writtenPast = last ? last.#writtenPast : new Set();
+  }
+
+  /** The conditions for a commit that overwrites these keys. The conditions for reads past `tx` and for deadlines get the room that is left. */
+  conditionsFor(overwritten: readonly string[]): Condition[] {
+    const all = [...this.conditions];
+    for (const key of this.#readPast.size === 0 ? [] : new Set(overwritten)) {
+      const revision = this.#readPast.get(key);
+      if (revision !== undefined && !this.#isStated(key)) all.push({ key, revision });
+    }
+    for (const { entry } of this.#firstToExpire.values()) all.push(conditionOf(entry));
+    return all.slice(0, Math.max(this.conditions.length, readsMax - this.stated.length));
+  }
+
+  noteRead(key: string, revision: number): void {
+    if (this.#asked.has(key) || this.#listed.has(key)) return;
+    this.#readPast.delete(key);
+    this.#readPast.set(key, revision);
+    if (this.#readPast.size > readPastMax)
+      this.#readPast.delete(this.#readPast.keys().next().value ?? key);
+  }
+
+  keyChangedBy({ keys, isDeletion }: KeyWrite): string | undefined {
+    if (typeof keys !== "string") {
+      const found = [...this.#got.keys(), ...this.#listed.keys()].filter((key) => this.seen(key));
+      return found.find((key) => isSelected(key, keys));
+    }
+    if (this.#asked.has(keys) || this.#listed.has(keys)) return keys;
+    if (isDeletion) return undefined;
+    if (this.#ranges.some((range) => isSelected(keys, range))) return keys;
+    // Only the nodes evaluate a query. If it has found the write of an earlier run, it would find this one too.
+    if (!this.#isIndexed(keys)) return undefined;
+    return [...this.#writtenPast].find((key) => this.#listed.has(key));
+  }
+
+  noteWrite(write: KeyWrite, isOwn: boolean): string | undefined {
+    const { keys, isDeletion } = write;
+    forget(this.#fetched, keys);
+    if (isOwn) forget(this.#readPast, keys);
+    if (typeof keys !== "string") return this.keyChangedBy(write);
+    const mayEnter = !isDeletion && this.#isIndexed(keys);
+    if (mayEnter && isOwn) this.#writtenPast.add(keys);
+    const mayConflict = mayEnter || this.#isStated(keys) || this.#readPast.has(keys);
+    return mayConflict ? keys : this.keyChangedBy(write);
+  }
+
+  #isStated(key: string): boolean {
+    return this.stated.some((each) => "key" in each && each.key === key);
+  }
+
+  #isIndexed(key: string): boolean {
+    return this.#indexed.some((prefix) => key.startsWith(prefix));
   }
 
   /** The entry that a read has returned. */
@@ -57,10 +140,11 @@ export class TxReads {
   }
 
   async get(key: string): Promise<Entry | undefined> {
-    // A list may show an overdue key, which a get must not find.
+    // The key may have expired since the list.
     const listed = this.#listed.get(key);
     if (listed !== undefined && listed.ttlMs === undefined) return listed;
-    this.asked.add(key);
+    this.#asked.add(key);
+    this.#readPast.delete(key);
     if (this.#fetched.has(key)) this.#note(key, this.#fetched.get(key));
     if (!this.#got.has(key)) await this.#want(key);
     return this.#got.get(key);
@@ -110,12 +194,9 @@ export class TxReads {
       this.#checkRoomFor(1);
       this.#fetched.clear();
       const room = listedKeysMax - this.#listedCount;
-      const entries: Entry[] = [];
-      const revisions: number[] = [];
-      for await (const page of listing.pages(Math.min(limit, room + 1), this.#call)) {
-        revisions.push(onlyRevision(page.revisions, "a list in a transaction"));
-        for (const row of page.rows) entries.push(entryOfJson(row));
-      }
+      const { entries, revisions } = await onBehalfOf(undefined, () =>
+        this.#liveEntries(listing, Math.min(limit, room + 1)),
+      );
       if (entries.length > room) {
         const detail = `a transaction lists at most ${listedKeysMax} keys; give a \`limit\`, or split the work`;
         throw new KvError("too_large", detail);
@@ -128,16 +209,57 @@ export class TxReads {
       const unchanged = { ...listing.selection, revision, count: entries.length, last };
       this.conditions.push({ prefix: listing.prefix, unchanged } as object as Condition);
       if (this.conditions.length + revisions.length > 2) await this.#confirm([]);
-      for (const entry of entries) this.#listed.set(entry.key, entry);
+      this.#noteRange(listing, last);
+      for (const entry of entries) this.#noteListed(entry);
       return entries;
     });
+  }
+
+  /** The first `limit` entries that are not overdue, and the revision of each page. */
+  async #liveEntries(listing: TxListing, limit: number) {
+    for (let asked = limit; ; asked = limit + relistedKeysMore) {
+      const all: Entry[] = [];
+      const revisions: number[] = [];
+      for await (const page of listing.pages(asked, this.#call)) {
+        revisions.push(onlyRevision(page.revisions, "a list in a transaction"));
+        for (const row of page.rows) all.push(entryOfJson(row));
+      }
+      const gone = new Set<Entry>();
+      // The nodes decide, because they may hold their dates.
+      const name = async (entry: Entry): Promise<void> => {
+        const { succeeded } = await this.#txn().when(conditionOf(entry)).commit(this.#call);
+        if (!succeeded) gone.add(entry);
+      };
+      await Promise.all(all.filter(({ ttlMs = Infinity }) => ttlMs <= overdueTtlMs).map(name));
+      const live = all.filter((entry) => !gone.has(entry));
+      if (all.length < asked || live.length >= limit)
+        return { entries: live.slice(0, limit), revisions };
+    }
+  }
+
+  /** `last` is the key at which the limit has ended the list. */
+  #noteRange({ prefix, selection }: TxListing, last: string | undefined): void {
+    if ("fields" in selection) return void this.#indexed.push(prefix);
+    const { reverse, ...bounds } = selection as Selection & { readonly reverse?: boolean };
+    const cut = last !== undefined && (reverse === true ? { start: last } : { end: last });
+    this.#ranges.push({ prefix, ...bounds, ...cut });
+  }
+
+  #noteListed(entry: Entry): void {
+    this.#listed.set(entry.key, entry);
+    this.#readPast.delete(entry.key);
+    if (entry.ttlMs === undefined) return;
+    const clock = entry.expiresAtMs === undefined ? "ttl" : "date";
+    const dueMs = entry.expiresAtMs ?? performance.now() + entry.ttlMs;
+    if (dueMs < (this.#firstToExpire.get(clock)?.dueMs ?? Infinity))
+      this.#firstToExpire.set(clock, { entry, dueMs });
   }
 
   /** Reads `keys`, if all earlier reads still hold. */
   async #confirm(keys: readonly string[]): Promise<(Entry | undefined)[]> {
     this.#fetched.clear();
     const { succeeded, results } = await this.#txn()
-      .when(...this.conditions)
+      .when(...this.conditionsFor([]))
       .do(...keys.map((key) => ({ op: "get", key }) as const))
       .commit(this.#call);
     if (succeeded) return results.map((result) => ("entry" in result ? result.entry : undefined));
@@ -157,4 +279,11 @@ export class TxReads {
     this.#lastRequest = result;
     return result;
   }
+}
+
+const conditionOf = ({ key, revision }: Entry): Condition => ({ key, revision });
+
+function forget(byKey: Map<string, unknown>, keys: KeyWrite["keys"]): void {
+  if (typeof keys === "string") byKey.delete(keys);
+  else for (const key of byKey.keys()) if (isSelected(key, keys)) byKey.delete(key);
 }

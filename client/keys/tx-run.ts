@@ -1,15 +1,16 @@
 /** One run of a transaction's function: its reads, its writes, and the first error of its `tx`. */
 
-import type { CallOptions } from "../requests/options.ts";
 import { badArgument, KvError } from "../values/error.ts";
+import type { OwnWrites } from "./own-writes.ts";
 import {
   checkSameClient,
   partsOfCommit,
   type AnyOperation,
   type Transaction,
 } from "./transaction.ts";
-import { readsMax, TxReads, type NewTransaction } from "./tx-reads.ts";
-import { changesUnder, Tx } from "./tx.ts";
+import { changesUnder, TxOverwrites } from "./tx-overwrites.ts";
+import { readsMax, TxReads, type NewTransaction, type ReadTerms } from "./tx-reads.ts";
+import { Tx } from "./tx.ts";
 
 /** The nodes have this limit. */
 const operationsMax = 128;
@@ -17,27 +18,38 @@ const notApplied = { outcome: "not_applied" } as const;
 
 type Builder = Transaction<[], [], false>;
 
+const countOf = (operations: readonly AnyOperation[]): number =>
+  operations.reduce((sum, { op }) => sum + (op === "addJob" ? 2 : 1), 0);
+
+export interface RunTerms extends ReadTerms {
+  readonly ownWrites: OwnWrites;
+}
+
 export class TxRun {
   readonly reads: TxReads;
+  readonly overwrites: TxOverwrites = new TxOverwrites();
+  readonly #ownWrites: OwnWrites;
   readonly #txn: NewTransaction;
   /** The writes of the function, and its own conditions. */
   readonly #own: Builder;
   #failure: { readonly error: unknown } | null = null;
   #openReads = 0;
+  #checkedWrites = 0;
   #hasEnded = false;
 
-  /** `likely` are the keys that the last run has read. */
-  constructor(txn: NewTransaction, call: CallOptions, likely: readonly string[]) {
-    this.reads = new TxReads(txn, call, likely);
-    this.#txn = txn;
-    this.#own = txn();
+  /** `last` is the run that has had a conflict. */
+  constructor(terms: RunTerms, last?: TxRun) {
+    this.reads = new TxReads(terms, last?.reads);
+    this.#ownWrites = terms.ownWrites;
+    this.#txn = terms.txn;
+    this.#own = terms.txn();
   }
 
   /** Resolves to null if the function has to run again. If it returns its `tx`, as `(tx) => tx.do(…)` does, it has no result. */
   async call(act: (tx: Tx) => unknown): Promise<{ readonly result: unknown } | null> {
     const tx = new Tx(this);
     try {
-      const result = await act(tx);
+      const result = await this.#ownWrites.during(this.reads, () => act(tx));
       if (this.#failure !== null) throw this.#failure.error;
       if (this.#openReads > 0)
         throw badArgument(
@@ -57,9 +69,8 @@ export class TxRun {
 
   #checkSize(): void {
     const { conditions, operations } = this.#own[partsOfCommit];
-    const writes = operations.reduce((sum, { op }) => sum + (op === "addJob" ? 2 : 1), 0);
-    if (writes <= operationsMax && this.reads.conditions.length + conditions.length <= readsMax)
-      return;
+    const reads = this.reads.conditions.length + conditions.length;
+    if (countOf(operations) <= operationsMax && reads <= readsMax) return;
     const detail = `a transaction has at most ${readsMax} reads and conditions, and ${operationsMax} operations; split the work`;
     throw new KvError("too_large", detail, notApplied);
   }
@@ -76,7 +87,10 @@ export class TxRun {
 
   /** The writes of the function, with its reads as conditions. */
   get transaction(): Builder {
-    const { conditions } = this.reads;
+    const overwritten = this.writes.flatMap((each) =>
+      each.op === "put" || each.op === "delete" ? each.key : [],
+    );
+    const conditions = this.reads.conditionsFor(overwritten);
     if (conditions.length === 0) return this.#own;
     return this.#txn()
       .when(...conditions)
@@ -97,7 +111,8 @@ export class TxRun {
       .map((each) => ("key" in each ? each.key : ((each as { prefix?: string }).prefix ?? "")))
       .filter((name) => operations.some((operation) => changesUnder(operation, name)));
     const stated = conditions.flatMap((each) => ("key" in each ? each.key : []));
-    return { client: client.origin ?? client, names: [...read, ...stated] };
+    const suspect = this.#ownWrites.suspectKey ?? [];
+    return { client: client.origin ?? client, names: read.concat(stated, suspect) };
   }
 
   checkClientOf(other: Pick<Transaction, typeof partsOfCommit>): void {
@@ -108,6 +123,10 @@ export class TxRun {
     this.#checkOpen();
     try {
       add(this.#own);
+      const { conditions, operations } = this.#own[partsOfCommit];
+      this.reads.stated = conditions;
+      while (this.#checkedWrites < operations.length)
+        this.overwrites.check(operations, this.#checkedWrites++);
     } catch (error) {
       throw this.#fail(error);
     }

@@ -7,7 +7,6 @@ import type { ExpiryDate } from "../values/date.ts";
 import type { Entry } from "../values/entry.ts";
 import { badArgument, type KvError } from "../values/error.ts";
 import type { NotInferred } from "../values/json-types.ts";
-import { isSelected } from "../values/selection.ts";
 import type { Duration } from "../values/time.ts";
 import { checkListLimit } from "./listing.ts";
 import {
@@ -18,6 +17,7 @@ import {
   type TouchOperation,
   type Transaction,
 } from "./transaction.ts";
+import { changes, changesUnder, isDeletion } from "./tx-overwrites.ts";
 import type { TxListing } from "./tx-reads.ts";
 import type { TxRun } from "./tx-run.ts";
 
@@ -94,8 +94,6 @@ const wrongUse = (detail: string, field = "tx"): KvError =>
  */
 export class Tx {
   readonly #run: TxRun;
-  /** The keys of `get`, also those that a write of this transaction has answered. */
-  readonly #gotKeys = new Set<string>();
 
   constructor(run: TxRun) {
     this.#run = run;
@@ -106,8 +104,9 @@ export class Tx {
     return this.#run.reading(async () => {
       const { keyOf, decode } = this.#storeOf(store);
       const whole = keyOf(key);
-      this.#gotKeys.add(whole);
-      const own = this.#run.writes.findLast((operation) => changes(operation, whole));
+      const { writes, overwrites } = this.#run;
+      overwrites.noteRead(whole, writes);
+      const own = writes.findLast((operation) => changes(operation, whole));
       if (own?.op === "delete") return undefined;
       if (own?.op === "put") return decode(whole, bytesOf(own.value));
       if (own !== undefined)
@@ -133,6 +132,7 @@ export class Tx {
         throw wrongUse("`list` cannot show the writes of its transaction; list before you write");
       const items: Item[] = [];
       for (const entry of await this.#run.reads.list(listing, limit)) {
+        this.#run.overwrites.noteRead(entry.key, []);
         const item = await listing.itemOf(entry);
         if (item !== null) items.push(item);
       }
@@ -140,7 +140,10 @@ export class Tx {
     });
   }
 
-  /** A key that the transaction has read keeps the stored parts that the schema hides, as in `update`. */
+  /**
+   * A key that the transaction has read keeps the stored parts that the schema hides, as in `update`. Throws `bad_request` for a
+   * second put of a key that was read twice before the first put, and not since.
+   */
   put<T>(
     store: StoreInTx<T>,
     key: string,
@@ -152,7 +155,7 @@ export class Tx {
       const { ttl, expiresAt, lease, contentType } = checkOptions("tx.put", options);
       const whole = parts.keyOf(key);
       const old = this.#run.reads.seen(whole);
-      const wasRead = old !== undefined || this.#gotKeys.has(whole);
+      const wasRead = old !== undefined || this.#run.overwrites.hasRead(whole);
       const isNew = this.#run.writes.some((each) => isDeletion(each) && changes(each, whole));
       const given = Object.entries({ ttl, expiresAt, lease, contentType });
       const keeps = wasRead && ttl === undefined && (expiresAt ?? lease ?? null) === null;
@@ -243,21 +246,3 @@ export class Tx {
 
 const noOtherwise =
   "a function's transaction has no `otherwise`, because the function runs again if a condition is not met";
-
-const isWriteOfKeys = ({ op }: AnyOperation): boolean =>
-  op !== "get" && op !== "range" && op !== "touch" && op !== "addJob";
-
-const isDeletion = ({ op }: AnyOperation): boolean => op === "delete" || op === "deleteRange";
-
-function changes(operation: AnyOperation, key: string): boolean {
-  if (operation.op === "deleteRange") return isSelected(key, operation);
-  return isWriteOfKeys(operation) && "key" in operation && operation.key === key;
-}
-
-/** It may be true for the deletion of a range that has no key with the prefix. */
-export function changesUnder(operation: AnyOperation, prefix: string): boolean {
-  if (operation.op !== "deleteRange")
-    return isWriteOfKeys(operation) && "key" in operation && operation.key.startsWith(prefix);
-  const deleted = operation.prefix ?? "";
-  return prefix.startsWith(deleted) || deleted.startsWith(prefix);
-}

@@ -7,10 +7,12 @@
 import { bytesOf, type Value } from "../values/bytes.ts";
 import { Entry, entryOfJson, type JsonEntry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
+import { isSelected } from "../values/selection.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { millisecondsOf, pause, type Duration } from "../values/time.ts";
 import { dateMsOf, type ExpiryDate } from "../values/date.ts";
 import type { Lifetime } from "./lifetime.ts";
+import { OwnWrites, type KeyHome, type KeyWrite, type RunReads } from "./own-writes.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** Maximum tries. Each one fails because another client has written first. */
@@ -34,6 +36,7 @@ export interface UpdatePort {
   readonly row: (key: string, options: CallOptions) => Promise<JsonEntry | undefined>;
   readonly txn: () => Transaction;
   readonly closing: AbortSignal;
+  readonly home: KeyHome;
 }
 
 /** The new value, or undefined to leave the key as it is. */
@@ -47,21 +50,29 @@ interface NewValue {
   readonly contentType: string | undefined;
 }
 
+interface UpdateTerms extends UpdateOptions {
+  readonly key: string;
+  /** Whether later calls on the key no longer wait for the update. Only then can its function conflict with itself. */
+  readonly hasLeftOrder: () => boolean;
+}
+
 /** Resolves to what the key holds in the end. */
 export async function update(
   port: UpdatePort,
-  { key, ttl = "keep", expiresAt, signal }: UpdateOptions & { readonly key: string },
+  { key, ttl = "keep", expiresAt, signal, hasLeftOrder }: UpdateTerms,
   change: ChangeOf<Entry | undefined, NewValue>,
 ): Promise<Entry | undefined> {
   const call = { signal };
   const ends = signal === undefined ? port.closing : AbortSignal.any([port.closing, signal]);
   const given = expiresAt !== undefined ? { expiresAt } : ttl === "keep" ? null : { ttl };
+  /** Null until the first conflict, because it is not known before whether the function returns a promise. */
+  let ownWrites: OwnWrites | null = null;
   for (let tries = 1; ; tries++) {
     const row = await port.row(key, call).catch((error: unknown) => {
       throw KvError.is(error) ? error.withOutcome("not_applied") : error;
     });
     const old = row === undefined ? undefined : entryOfJson(row);
-    const changed = await change(old);
+    const changed = await (ownWrites?.during(readOf(key), () => change(old)) ?? change(old));
     if (changed === undefined) return old;
     const { value, contentType } = changed;
     const described = contentType === undefined ? {} : { contentType };
@@ -87,8 +98,19 @@ export async function update(
       const detail = `other clients have changed the key before each of ${triesMax} tries`;
       throw new KvError("condition_failed", detail, { outcome: "not_applied" });
     }
+    if (hasLeftOrder()) ownWrites ??= new OwnWrites({ home: port.home, ...guardTexts });
+    ownWrites?.onConflict();
     await pause(Math.random() * Math.min(pauseMsMax, tries * pauseStepMs), ends);
+    await ownWrites?.beforeRepeat(() => ends);
   }
+}
+
+const guardTexts = { subject: "`update`", remedy: "return the new value from the function" };
+
+function readOf(key: string): RunReads {
+  const keyChangedBy = ({ keys }: KeyWrite): string | undefined =>
+    (typeof keys === "string" ? keys === key : isSelected(key, keys)) ? key : undefined;
+  return { keyChangedBy, noteWrite: keyChangedBy };
 }
 
 /** At least 1, also for a key that is due but not deleted yet. */

@@ -29,6 +29,7 @@
  */
 
 import { KvError } from "../values/error.ts";
+import { onBehalfOf } from "../keys/own-writes.ts";
 import { currentContext } from "../values/call-context.ts";
 import { warnOnce } from "../values/warning.ts";
 import { DeferredRun, wasPostponed, callError } from "./call-error.ts";
@@ -156,7 +157,10 @@ export class ObjectCalls {
         count = batch.settlings.length;
         // A read confirms nothing for a call that has begun after it.
         const isNewest = count <= earlyCount && (batch.data.isConfirmed ?? tries > 1);
-        const revision = await this.#commit(batch, isNewest);
+        // If the transaction of the first caller rejects the commit, each call is tried alone.
+        const [first] = this.#waiting;
+        const caller = first !== undefined && "context" in first ? first.context : undefined;
+        const revision = await onBehalfOf(caller, () => this.#commit(batch, isNewest));
         if (revision === null) continue;
         this.#waiting.splice(0, count);
         if (batch.run.reads.hasStrayRow) this.#warnOfStrayRows();

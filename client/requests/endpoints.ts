@@ -44,6 +44,14 @@ export interface EndpointsOptions {
   readonly warn: (message: string) => void;
 }
 
+/** Identifies a call of `connect`. */
+export interface ClientOrigin {
+  /** Null until a node has told it. */
+  readonly clusterId: () => string | null;
+  /** Empty if the program routes the requests itself. */
+  readonly addresses: readonly string[];
+}
+
 /** What the calls of one keyspace need. `Endpoints` itself chooses for the keyspace `default`. */
 export type NodeChoice = Pick<
   Endpoints,
@@ -161,6 +169,11 @@ export class Endpoints {
       (url) =>
         (this.#proofs.get(url)?.untilMs ?? 0) < soonMs && (isUrgent || !this.#rests.isResting(url)),
     );
+  }
+
+  /** The addresses that the user gave. */
+  get named(): readonly string[] {
+    return this.#named;
   }
 
   /** Whether the user gave this address. Only such an address gets the token before it has proved its cluster. */

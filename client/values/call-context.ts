@@ -23,12 +23,15 @@ interface Runtime {
 /** A browser has no contexts. */
 const noContext: CallContext = { runInAsyncScope: (run) => run() };
 
+const asyncHooks = (): AsyncHooks | undefined =>
+  (globalThis as Runtime).process?.getBuiltinModule?.("node:async_hooks");
+
+export const hasAsyncContext = (): boolean => asyncHooks() !== undefined;
+
 let Resource: (new (type: string) => CallContext) | undefined;
 
 export function currentContext(): CallContext {
-  Resource ??= (globalThis as Runtime).process?.getBuiltinModule?.(
-    "node:async_hooks",
-  )?.AsyncResource;
+  Resource ??= asyncHooks()?.AsyncResource;
   return Resource ? new Resource("kv.call") : noContext;
 }
 
@@ -42,9 +45,7 @@ export function contextVariable<T>(): ContextVariable<T> {
   let present: T | undefined;
   return {
     run(value, work) {
-      const hooks = storage
-        ? undefined
-        : (globalThis as Runtime).process?.getBuiltinModule?.("node:async_hooks");
+      const hooks = storage ? undefined : asyncHooks();
       if (hooks) storage = new hooks.AsyncLocalStorage();
       if (storage) return storage.run(value, work);
       const before = present;

@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { json, type JobOutput, type ResumableJob } from "../../client/client.ts";
 import type { Lab } from "../../lab/simulate.ts";
 import { hasState, startWorker, story, until } from "./job-scene.ts";
-import { refusal, rejection, relayedClient } from "./relayed-client.ts";
+import { elsewhere, refusal, rejection, relayedClient } from "./relayed-client.ts";
 import { follower, stored } from "./stream-scene.ts";
 
 /** Adds the job `j` with its empty output, and follows that. */
@@ -47,7 +47,8 @@ story("an error and a conflict each restart the output, and the rest commits onc
       const [output, run] = [await job.output(reply), ++runs];
       await tx.get(count, "n");
       output.write(run);
-      if (run === 2) await Promise.all([count.put("n", 1), job.output(lab.kv.stream("other"))]);
+      if (run === 2)
+        await Promise.all([elsewhere(() => count.put("n", 1)), job.output(lab.kv.stream("other"))]);
       await lab.sleep("1s");
       if (run === 1) throw new Error("the model has failed");
       tx.and(await output.closing()).append(chat, run);

@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { json } from "../../client/client.ts";
 import type { Lab } from "../../lab/lab.ts";
 import type { StoryCluster } from "../../lab/story-cluster.ts";
 import { localOrigin } from "../../node/http/local-fetch.ts";
@@ -127,6 +128,40 @@ test("reads and appends at a follower find an overdue stream missing", () => {
     },
   );
 });
+
+const codesOf = ({ kv }: Lab) => kv.typed(json<{ code: string }>(), "code/");
+
+test("the lists of a transaction have no overdue key, also at its commit", () =>
+  behindBacklog(
+    async (lab, ttlMs) => {
+      const codes = codesOf(lab);
+      await codes.index(["code"]).create();
+      await codes.put("a", { code: "1" }, { expiresAt: Date.now() + ttlMs() });
+      for (const key of ["b", "c", "e"]) await codes.put(key, { code: key }, { ttl: ttlMs() });
+      await codes.put("d", { code: "d" }, { ttl: "1h" });
+      await codes.put("0", { code: "0" }, { ttl: "1h" });
+      await codes.put("1", { code: "0" }, { ttl: ttlMs() + 700 });
+    },
+    async (lab) => {
+      const codes = codesOf(lab);
+      const counts: number[] = [];
+      await lab.kv.transact(async (tx) => {
+        if (counts.push((await tx.list(codes, { end: "a" })).length) === 1) await lab.sleep(800);
+        tx.do({ op: "incr", key: "commits" });
+      });
+      assert.equal(counts, [2, 1]);
+      const found = await lab.kv.transact(async (tx) => {
+        const lists = [
+          await tx.list(codes.index(["code"]), { equals: ["1"] }),
+          await tx.list(codes, { start: "b", limit: 1 }),
+          await tx.list(codes, { start: "d" }),
+        ];
+        tx.do({ op: "incr", key: "commits" });
+        return lists.map((list) => list.map(({ key }) => key));
+      });
+      assert.equal(found, [[], ["d"], ["d"]]);
+    },
+  ));
 
 test("an update and a get of a dot key, which read a range of one key, find it missing", () =>
   behindBacklog(putEach("code ."), async (lab) => {

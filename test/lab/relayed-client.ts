@@ -1,5 +1,6 @@
 /** A client of a simulated cluster whose requests pass a function of the test, which may delay or replace them. */
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import { Client, KvError, type ConnectOptions, type RawRequest } from "../../client/client.ts";
 import type { Lab } from "../../lab/simulate.ts";
 
@@ -44,6 +45,9 @@ export function relayedClient(
   const kv = new ClientClass("relay:80", options, sharesRequests ? { ask: () => null } : null);
   return { kv, warnings };
 }
+
+/** Runs `work` as another request of the program would: outside of the function of a transaction. */
+export const elsewhere: <R>(work: () => R) => R = AsyncLocalStorage.snapshot();
 
 /** The answer of a node that refuses a request. */
 export const refusal = async (status: number, code: string, field?: string): Promise<Response> =>

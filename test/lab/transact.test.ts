@@ -6,7 +6,7 @@ import { z } from "zod";
 import { bytes, json, text, type Client, type Tx } from "../../client/client.ts";
 import { simulate } from "../../lab/simulate.ts";
 import { startWorker, story, taken } from "./job-scene.ts";
-import { rejection, relayedClient } from "./relayed-client.ts";
+import { elsewhere, rejection, relayedClient } from "./relayed-client.ts";
 
 const numbersOf = (kv: Client) => kv.typed(json<number>(), "n/");
 
@@ -85,7 +85,8 @@ story("a read that finds an earlier one out of date starts the function again", 
   const seen: unknown[] = [];
   await kv.transact(async (tx) => {
     const a = await tx.get(n, "a");
-    if (a === undefined) await kv.transact((both) => (both.put(n, "a", 1), both.put(n, "b", 1)));
+    if (a === undefined)
+      await elsewhere(() => kv.transact((both) => (both.put(n, "a", 1), both.put(n, "b", 1))));
     seen.push([a, await tx.get(n, "b").catch(() => "caught")]);
   });
   assert.equal(seen, [
@@ -104,7 +105,7 @@ story("parallel gets share a request, and a repeated run fetches its keys at onc
   assert.is((await lab.kv.put("mark", "")).revision, revision + 1, "a read needs no log entry");
   await kv.transact(async (tx) => {
     const [a] = [await tx.get(n, "a"), await tx.get(n, "b"), await tx.get(n, "c")];
-    if (a === undefined) await lab.kv.put("n/a", "1");
+    if (a === undefined) await elsewhere(() => lab.kv.put("n/a", "1"));
     tx.put(n, "d", 1);
   });
   assert.is(paths.length, 4 + 2);
@@ -254,7 +255,7 @@ story("exactly the changes within a list are conflicts", async ({ kv }) => {
       let runs = 0;
       await kv.transact(async (tx) => {
         await list(tx);
-        if (++runs === 1) await change();
+        if (++runs === 1) await elsewhere(change);
         tx.do({ op: "incr", key: "commits" });
       });
       if (runs > 1) repeated.push(name);
@@ -326,7 +327,8 @@ story("an unmet `when` gets a second run, and endless conflicts end", async ({ k
   assert.is(runs, 2);
   const losing = kv.transact(async (tx) => {
     await tx.get(n, "a");
-    await n.put("a", ++runs);
+    // The client does not look into this request, so it stands for another program.
+    await kv.request({ method: "PUT", path: "/v1/kv/n/a", body: String(++runs) });
     tx.put(n, "b", 1);
   });
   await assertRejects(losing, "conflict", /100 runs/);
