@@ -87,6 +87,10 @@ export class JobCodecs {
   }
 }
 
+/** Whether a finish was rejected because of its result, so that another attempt would be rejected too. */
+export const isOfResult = (error: unknown): error is KvError =>
+  KvError.is(error, "bad_request", "too_large", "duplicate");
+
 /** The error of a codec or a node names a value or an operation, but the program has given a result. */
 export function asErrorOfResult(error: KvError): KvError {
   if (error.field === "result") return error;

@@ -80,6 +80,8 @@ export class JobCustody {
   readonly commits: LastCommit = new LastCommit();
   /** Set if the program has finished the job without a result. `response` is the value that its call resolves to. */
   finishWithoutResult: { readonly response: unknown } | null = null;
+  /** The error of the last `finish` whose result could not be stored. */
+  rejectedResult: KvError | null = null;
   /** Set if a handler has the job, and may return its result after the finish. */
   lateResult: LateResult | null = null;
   /** Null until the program reports progress. */

@@ -4,8 +4,9 @@
  *   the handler returns               finish, with the returned value if the job keeps a result
  *   it returns after its own finish   store the returned value (`late-result.ts`)
  *   it returns after `job.signal`     give back, if it has read the signal, because it may have left work undone
- *   it throws, or its result is bad   give back, with the error as the reason
- *   the nodes reject its result       give back for the time of a lease, with the rejection as the reason
+ *   its result cannot be stored       finish, and the result counts as lost, because the work must not be repeated
+ *   it throws                         give back, with the error as the reason
+ *   its result finds no space         give back for the time of a lease, with the rejection as the reason
  *   it exceeds `timeout`              give back and abort `job.signal`. The handler may go on, but can no longer end the job
  *   it throws the error of a step     fail, because that step has used up its attempts
  *   its steps interrupt it            suspend, give back or fail, as `job-steps.ts` decides
@@ -24,7 +25,7 @@ import { after } from "../values/time.ts";
 import { WorkSpans } from "../values/traces.ts";
 import { reasonOf } from "./failure-reason.ts";
 import type { JobBatches, JobPlace } from "./job-batches.ts";
-import { asErrorOfResult, type JobCodecs } from "./job-codecs.ts";
+import { asErrorOfResult, isOfResult, type JobCodecs } from "./job-codecs.ts";
 import { cancelledText, givingBack, JobCustody } from "./job-custody.ts";
 import { withKey, type HeldJob, type JobPort } from "./job-port.ts";
 import type { Interruption, LateCall } from "./interruption.ts";
@@ -193,6 +194,9 @@ export class JobRun implements HandlerRun {
     try {
       result = await this.#withinTimeout(this.#callHandler());
     } catch (error) {
+      const { rejectedResult } = custody;
+      if (rejectedResult !== null && error === rejectedResult && !custody.isOver)
+        return this.#finishWithout(rejectedResult);
       return this.#endAfter(
         error,
         this.steps?.failed.isFinal(error) === true ? { retry: false } : {},
@@ -371,14 +375,23 @@ export class JobRun implements HandlerRun {
       const call = committing(this.#custody, port.txn(), { codecs, result });
       await this.#custody.tryToEnd(this.#custody.outlasting(this.#patience, call), () => true);
     } catch (error) {
-      const isOfResult = KvError.is(error, "bad_request", "too_large") && !this.#custody.isOver;
-      if (isOfResult) return this.#endAfter(asErrorOfResult(error));
+      if (isOfResult(error) && !this.#custody.isOver) return this.#finishWithout(error);
       this.#reportLost(error, notFinished);
       const isHeld = KvError.is(error) && error.code !== "conflict" && !this.#custody.isOver;
       if (isHeld && !isOutage(error))
         await this.#storeRejection("the handler has returned, but its result was rejected", error);
       this.#custody.drop();
     }
+  }
+
+  /** The work is done, but its result cannot be stored. */
+  async #finishWithout(rejection: KvError): Promise<void> {
+    const { lateResult } = this.#custody;
+    const error = asErrorOfResult(rejection);
+    if (lateResult === null) return this.#endAfter(error, { retry: false });
+    this.spans?.fail(error);
+    this.report(error);
+    await this.#endWithAttempt(lateResult.finishingAsLost(), notFinished);
   }
 
   /** The job waits as long as a lease lasts, because short pauses would use up its attempts before there is space again. */

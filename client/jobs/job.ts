@@ -16,7 +16,7 @@ import { strictTextOf, textOf } from "../values/bytes.ts";
 import { badArgument, decoded } from "../values/error.ts";
 import type { Duration } from "../values/time.ts";
 import { reasonOf } from "./failure-reason.ts";
-import type { JobCodecs } from "./job-codecs.ts";
+import { isOfResult, type JobCodecs } from "./job-codecs.ts";
 import { explainLoss, givingBack, type JobCustody } from "./job-custody.ts";
 import { queueOfPath, type JobOccurrence } from "./job-port.ts";
 import type { TokenCall } from "./job-token.ts";
@@ -152,10 +152,14 @@ export class Job<T = Uint8Array, R = unknown> {
       this.#custody.finishWithoutResult = { response: undefined };
     const inTransaction = () =>
       committing(this.#custody, port.txn(), { codecs: this.#codecs, result });
-    if (result !== undefined && held.wantsResult === true)
+    if (result === undefined || held.wantsResult !== true)
+      return this.#custody.end(this.#custody.lateResult === null ? this.#finish : inTransaction());
+    try {
       await this.#custody.tryToEnd(inTransaction());
-    else
-      await this.#custody.end(this.#custody.lateResult === null ? this.#finish : inTransaction());
+    } catch (error) {
+      if (isOfResult(error)) this.#custody.rejectedResult = error;
+      throw error;
+    }
   }
 
   /**

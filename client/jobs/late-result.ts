@@ -6,13 +6,14 @@
  *   3. When the handler has ended, the worker replaces the placeholder with the result, or deletes it.
  */
 
-import type { CommitVerdict, Operation } from "../keys/transaction.ts";
+import { prepareCommit, type CommitVerdict, type Operation } from "../keys/transaction.ts";
 import { Lease } from "../locks/lease.ts";
 import { bytesOfJson } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
 import { elapsedMs, thisMoment } from "../values/time.ts";
 import { pendingType } from "../wire/pending-result.ts";
 import { idInToken, queueOfPath, type HeldJob, type JobPort } from "./job-port.ts";
+import type { TokenCall } from "./job-token.ts";
 import { outlastOutages, type Patience } from "./outages.ts";
 
 /** The fields of the operation `finishJob`. */
@@ -38,6 +39,13 @@ export class LateResult {
   /** The fields of the operation `finishJob`. */
   get placeholder(): object {
     return { result: this.#held.token, contentType: pendingType(this.#held.ttlMs) };
+  }
+
+  /** The call that finishes the job with a placeholder that has run out. So no reader takes the missing result for `undefined`. */
+  finishingAsLost(): TokenCall {
+    const send = this.#port.txn()[prepareCommit]();
+    const finish = { op: "finishJob", queue: queueOfPath(this.#held.path), ...this.placeholder };
+    return (token) => send({}, { ...finish, contentType: pendingType(0), token });
   }
 
   /** Follows a request that has the placeholder. */

@@ -33,17 +33,35 @@ story("without `keepResult`, the result of the handler is ignored", async (lab) 
   assert.equal([await hasState(jobs, "a", "finished"), worker.errors], [true, []]);
 });
 
-story("a result that cannot be stored is an error of the handler", async (lab) => {
+story("a job whose result cannot be stored runs once, and finishes without it", async (lab) => {
   const jobs = lab.kv.jobs("sum");
-  const results = [1n, "x".repeat(1_100_000), new Uint8Array(7_000_000)];
-  const worker = startWorker(jobs, (job) => results[Number(job.text())]);
-  for (const at of results.keys()) {
-    const { code, message } = await rejection((await jobs.add(String(at), kept)).result());
-    assert.is(code, "refused");
-    assert.match(message, "has failed: KvError: the result of the job cannot be stored: ");
+  const results = [1n, new Response(""), "x".repeat(1_100_000), new Uint8Array(7_000_000)];
+  const endings = [
+    (_: Job, result: unknown) => result,
+    (job: Job, result: unknown) => job.finish({ result }),
+  ];
+  for (const end of endings) {
+    const worker = startWorker(jobs, (job) => end(job, results[Number(job.text())]));
+    for (const at of results.keys()) {
+      const added = await jobs.add(String(at), { keepResult: "1m" });
+      const { code, message } = await rejection(added.result({ wait: "1s" }));
+      assert.equal([code, await hasState(jobs, added.id, "finished")], ["not_found", true]);
+      assert.match(message, "its worker has not stored it");
+    }
+    await worker.stop();
+    assert.equal([worker.errors.length, worker.lost], [results.length, []]);
+    for (const error of worker.errors)
+      assert.match(String(error), "the result of the job cannot be stored: ");
   }
+});
+
+story("a handler that catches the rejection of its result decides about the job", async (lab) => {
+  const jobs = lab.kv.jobs("sum");
+  const worker = startWorker(jobs, (job) =>
+    job.finish({ result: NaN }).catch(() => (job.attempt === 1 ? Promise.reject(Error("no")) : 0)),
+  );
+  assert.is(await (await jobs.add("", { keepResult: "1m" })).result(), 0);
   await worker.stop();
-  assert.equal([worker.errors.length, worker.lost], [3, []]);
 });
 
 story(
