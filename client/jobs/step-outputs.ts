@@ -4,6 +4,7 @@
  *   the step runs                   `job.output` empties the stream, and readers learn of the restart
  *   it returns                      its writes are awaited, and its commit closes the stream
  *   it throws, or has a conflict    the stream stays open for the next run
+ *   a write finds no space          the step runs again later, and keeps its attempt
  *   it fails for good               the stream is deleted, so readers get an error, and neither wait nor keep half of an output
  *   its job ends meanwhile          the nodes delete the stream (`server/state/jobs/job-outputs.ts`)
  *   another program ends it         the step fails for good, because its next run would undo that close or deletion
@@ -39,6 +40,8 @@ interface OutputTerms {
   readonly step: string;
   /** Gets an error that can no longer fail the step. */
   readonly onError: (error: unknown) => void;
+  /** Throws if the running code may not write for the step. */
+  readonly checkWriter: () => void;
 }
 
 /** The messages of one request. */
@@ -113,6 +116,7 @@ class Output<T> implements JobOutput<T> {
     try {
       if (this.phase !== "open")
         throw wrongUse("the output has ended; write before `closing` and the step's end", "output");
+      this.#terms.checkWriter();
       return this.#add(this.stream.form.encode(message));
     } catch (error) {
       if (this.phase === "over") this.#terms.onError(error);
@@ -169,6 +173,8 @@ class Output<T> implements JobOutput<T> {
 }
 
 export class StepOutputs {
+  /** Null unless the nodes had no space for an output in the last run of the step. */
+  shortage: KvError | null = null;
   readonly #terms: OutputTerms;
   /** The outputs of the present or the last run, by name. */
   #present = new Map<string, Output<unknown>>();
@@ -179,6 +185,11 @@ export class StepOutputs {
 
   constructor(terms: OutputTerms) {
     this.#terms = terms;
+  }
+
+  /** Whether the function of the step runs. */
+  get isRunning(): boolean {
+    return this.#isRunning;
   }
 
   /** The value of a failed attempt, by which a later run of the job knows the outputs. */
@@ -215,6 +226,7 @@ export class StepOutputs {
     const outputs = (this.#present = new Map<string, Output<unknown>>());
     let phase: "over" | "failed" = "failed";
     this.#isRunning = true;
+    this.shortage = null;
     try {
       const done = await run();
       this.#isRunning = false;
@@ -227,7 +239,9 @@ export class StepOutputs {
       this.#isRunning = false;
       for (const output of outputs.values()) output.phase = phase;
       for (const [stream, { last }] of outputs) {
-        if (!(await last.then(nothing, isTaken))) continue;
+        const error: unknown = await last.catch((rejection: unknown) => rejection);
+        if (KvError.is(error, "no_space")) this.shortage = error;
+        if (!isTaken(error)) continue;
         this.#hasLostOne = true;
         this.#owned.delete(stream);
       }

@@ -58,8 +58,10 @@ export function stepOptionsOf(options: GivenStepOptions | undefined): {
 
 /** Throws `bad_request` or `too_large`. `subject` names the value in errors. */
 export function jsonOfValue(value: unknown, subject: string): string | undefined {
-  const json = storedJson(value, (lost) =>
-    badArgument(`${subject} has ${problemOf(lost)}; use plain data`, "value", notApplied),
+  const json = storedJson(
+    value,
+    (lost) => badArgument(`${subject} has ${problemOf(lost)}; use plain data`, "value", notApplied),
+    { instances: true },
   );
   const bytes = json === undefined ? 0 : bytesOf(json).length;
   if (bytes <= stepValueBytesMax) return json;
