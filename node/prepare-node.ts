@@ -84,7 +84,8 @@ export function prepareNode(
     local,
   );
   const { ownClock, temporary } = setup;
-  if (ownClock && temporary) skippables.set(kv, { clock: ownClock, server, holds: new Set() });
+  if (ownClock && temporary)
+    skippables.set(kv, { clock: ownClock, server, workers: local.workers, holds: new Set() });
   const stopping = new AbortController();
   const shutDown = async (): Promise<void> => {
     stopping.abort();

@@ -30,8 +30,9 @@ export async function startNode(options: NodeOptions): Promise<EmbeddedNode> {
 }
 
 /**
- * Moves the clocks of a node or a service ahead in one leap, so that keys expire, and jobs and alarms become due. It does not
- * wait for handlers, and does not move the clocks of the program. Resolves to the time of the node in milliseconds since 1970.
+ * Moves the clocks of a node or a service ahead, so that keys expire, and jobs and alarms become due. It stops whenever a worker
+ * of `node.kv` has a job, and waits for its handler. It does not move the clocks of the program. Resolves to the time of the node
+ * in milliseconds since 1970.
  * Rejects unless the node has `single: true` and no `dataDir`.
  */
 export async function skipTime(

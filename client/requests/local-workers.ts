@@ -1,7 +1,17 @@
 /** The calls of `work` on the client of a node in this process. The node ends them before it stops, while it can still write. */
 
+export interface WorkerActivity {
+  readonly keyspace: string;
+  readonly queue: string;
+  /** The number of handlers that have been called. */
+  readonly begun: number;
+  /** The number of jobs that the worker has now. */
+  readonly running: number;
+}
+
 /** One call of `work`. */
 export interface LocalWorker {
+  readonly activity: WorkerActivity;
   /** Takes no more jobs. Running handlers continue. */
   stopTaking(): void;
   /** Aborts the signals of the running jobs, and gives the jobs back without using up a try. Resolves to their number. */
@@ -34,6 +44,10 @@ export class LocalWorkers {
 
   get isEmpty(): boolean {
     return this.#runs.size === 0;
+  }
+
+  get all(): LocalWorker[] {
+    return [...this.#runs.keys()];
   }
 
   async run(worker: LocalWorker): Promise<void> {

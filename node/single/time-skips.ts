@@ -7,16 +7,23 @@
  *   3. Leap over that time too, before any request can arrive.
  *   4. Wait for calm again, while the node deletes keys and hands out jobs.
  *
+ * Workers settle before and after the leap (`worker-settling.ts`). If one of their jobs becomes due earlier, the leap ends there,
+ * and another one follows. So a job can sleep or be retried several times within one skip.
+ *
  * An alarm that sets itself to a past time never allows calm. So a long wait *holds* the alarms and messages: none begins until it ends.
  */
 
+import type { Client } from "../../client/client.ts";
+import type { LocalWorkers } from "../../client/requests/local-workers.ts";
 import { livesMsMax, millisecondsOf, type Duration } from "../../client/values/time.ts";
 import { backlogMs } from "../../server/replica/loop/ticker.ts";
 import type { Clock } from "../../server/ports.ts";
 import type { RunningReplica } from "../running/running-replica.ts";
 import type { NodeShards } from "../shards/node-shards.ts";
+import type { Log } from "../process/log.ts";
 import { nextTurn } from "../process/real-time.ts";
 import type { SkippingClock } from "./skipping-clock.ts";
+import { WorkerSettling } from "./worker-settling.ts";
 
 const calmTurns = 20;
 /** Counts the turns of the event loop in which writes were applied. */
@@ -29,6 +36,7 @@ interface SkippedNode {
   /** The result of the option `clock`, if that is given. */
   readonly clock: Clock;
   readonly isOver: boolean;
+  readonly log: Log;
   readonly running: RunningReplica | null;
   readonly shards: NodeShards;
 }
@@ -36,6 +44,7 @@ interface SkippedNode {
 export interface Skippable {
   readonly clock: SkippingClock;
   readonly server: SkippedNode;
+  readonly workers: LocalWorkers;
   /** The waits that hold the alarms and messages. */
   readonly holds: Set<object>;
 }
@@ -46,7 +55,7 @@ export const skippables: WeakMap<object, Skippable> = new WeakMap();
 export const areCallsHeld = (kv: object): boolean => (skippables.get(kv)?.holds.size ?? 0) > 0;
 
 /** Resolves to the time of day of the node. */
-export async function skipOn(kv: object, duration: Duration): Promise<number> {
+export async function skipOn(kv: Client, duration: Duration): Promise<number> {
   const found = skippables.get(kv);
   if (found === undefined) {
     throw new Error(
@@ -55,12 +64,23 @@ export async function skipOn(kv: object, duration: Duration): Promise<number> {
   }
   const ms = millisecondsOf(duration, "duration");
   if (ms > livesMsMax) throw new Error("`duration` is too long; use at most 3650d");
-  const { clock, server } = found;
-  await whenCalm(found, () => {
-    const lastMs = Math.min(ms, backlogMs);
-    clock.leap(ms - lastMs);
-    clock.leap(lastMs);
+  const { clock, server, workers } = found;
+  const settling = new WorkerSettling({
+    kv,
+    workers,
+    calm: () => whenCalm(found, () => {}),
+    warn: (message) => server.log.warn(message),
   });
+  for (let leftMs = ms; ;) {
+    const leapMs = Math.min(leftMs, Math.max(1, Math.ceil(await settling.settle())));
+    if (leapMs === 0) break;
+    await whenCalm(found, () => {
+      const lastMs = Math.min(leapMs, backlogMs);
+      clock.leap(leapMs - lastMs);
+      clock.leap(lastMs);
+    });
+    leftMs -= leapMs;
+  }
   return whenCalm(found, () => server.clock.wallMs());
 }
 

@@ -88,6 +88,64 @@ scenario("a worker gets the retry of a job that has failed just before the skip"
   }
 });
 
+/** Work outside kv, such as a request. */
+const workOutside = () => new Promise((resolve) => void setTimeout(resolve, 30));
+
+scenario("a skip lets a job begin its sleeps, and ends after the job", async (scope) => {
+  const node = await startSingle(scope);
+  const jobs = node.kv.jobs("trials");
+  const done: string[] = [];
+  void jobs.work(async (job) => {
+    for (const name of ["remind", "bill", "close"]) {
+      await job.step(`prepare ${name}`, workOutside);
+      await job.sleep(`before ${name}`, "7d");
+      await job.step(name, () => workOutside().then(() => void done.push(name)));
+    }
+  });
+  await jobs.add("ada", { id: "ada" });
+  await skipTime(node, "15d");
+  assert.equal(done, ["remind", "bill"]);
+  await skipTime(node, "5d");
+  assert.equal((await jobs.get("ada"))?.waitsFor, ["before close"]);
+  await skipTime(node, "2d");
+  assert.equal(done, ["remind", "bill", "close"]);
+});
+
+scenario("a skip stops for delays, retries and rate limits, but not for pauses", async (scope) => {
+  const node = await startSingle(scope);
+  const runs: string[] = [];
+  const queue = (name: string) => {
+    const jobs = node.kv.jobs(name);
+    void jobs.work((job) => {
+      runs.push(job.text());
+      if (job.attemptsLeft === 2 || job.attemptsLeft === 1) void job.giveBack();
+    });
+    return jobs;
+  };
+  const [mail, limited, paused] = [queue("mail"), queue("limited"), queue("paused")];
+  await Promise.all([limited.limit({ max: 1, per: "10h" }), paused.pause()]);
+  await mail.add("retried", { delay: "1h", retry: ["1h", "2h"] });
+  await mail.add("delayed", { delay: "3h" });
+  await paused.add("paused");
+  for (let count = 0; count < 4; count++) await limited.add("limited");
+  await skipTime(node, "25h");
+  assert.is(runs.join(" "), "limited retried retried delayed retried limited limited");
+});
+
+scenario("a skip waits once for a handler that hangs, and warns", async (scope) => {
+  const lines: string[] = [];
+  const node = await startSingle(scope, { log: (line) => void lines.push(line) });
+  const jobs = node.kv.jobs("mail");
+  const hanging = Promise.withResolvers<void>();
+  void jobs.work(() => hanging.promise, { onLost: () => {} });
+  await jobs.add("x", { id: "a" });
+  await until("the take", limitMs, async () => (await jobs.get("a"))?.state === "taken");
+  await skipTime(node, "1s");
+  await skipTime(node, "1s");
+  hanging.resolve();
+  assert.is(lines.filter((line) => line.includes("skipTime")).length, 1);
+});
+
 scenario("the alarm of a service runs, also in a keyspace with shards", async (scope) => {
   const bell = object(
     "bell",
