@@ -16,13 +16,15 @@ const spentMsMax = 100;
 export class TimeShare {
   readonly clock: ShareClock;
   readonly #share: number;
+  readonly #onSpend: ((ms: number) => void) | undefined;
   readonly #waiting: (() => void)[] = [];
   #pausedUntilMs = -Infinity;
 
-  /** `share` is above 0 and at most 1. */
-  constructor(clock: ShareClock, share: number) {
+  /** `share` is above 0 and at most 1. `onSpend` gets the time of each slice. */
+  constructor(clock: ShareClock, share: number, onSpend?: (ms: number) => void) {
     this.clock = clock;
     this.#share = share;
+    this.#onSpend = onSpend;
   }
 
   /** A slice must wait. */
@@ -40,6 +42,7 @@ export class TimeShare {
     const spentMs = Math.min(ms, spentMsMax);
     const startMs = Math.max(this.#pausedUntilMs, this.clock.monotonicMs() - spentMs);
     this.#pausedUntilMs = startMs + spentMs / this.#share;
+    this.#onSpend?.(spentMs);
   }
 
   /** Runs `slice` after other work, and after the slices that wait already. It calls `spend` itself, and must not throw. */

@@ -32,6 +32,7 @@
 import { TimeShare } from "../base/time-share.ts";
 import { noResponseRoomText } from "../store/failure-reason.ts";
 import { failureReason, type Failure } from "../store/failure.ts";
+import { SliceBudget } from "./slice-budget.ts";
 
 /** `server/limits.ts` explains them. */
 export interface ResponseLimits {
@@ -114,6 +115,8 @@ interface Held {
 const tooLarge = Symbol("too large");
 
 export class ResponseBudget {
+  /** The time for all sliced work. */
+  readonly slices = new SliceBudget();
   /** The time for scans of requests that wait for the disk. */
   readonly scanTime: TimeShare;
   /** The time for scans that no request waits for. */
@@ -155,8 +158,9 @@ export class ResponseBudget {
   constructor(limits: ResponseLimits, clock: BudgetClock) {
     this.#limits = limits;
     this.#clock = clock;
-    this.scanTime = new TimeShare(clock, 1 / 2);
-    this.backgroundTime = new TimeShare(clock, 1 / 10);
+    const spend = (ms: number): void => this.slices.spend(ms, clock.monotonicMs());
+    this.scanTime = new TimeShare(clock, 1 / 2, spend);
+    this.backgroundTime = new TimeShare(clock, 1 / 10, spend);
   }
 
   /** The bytes of all responses that are held or collected. */

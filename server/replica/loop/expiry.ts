@@ -39,6 +39,7 @@ export interface ExpiryOptions extends Pick<
   | "nowMs"
   | "quota"
   | "raft"
+  | "sliceBudget"
   | "traffic"
   | "writes"
 > {
@@ -52,13 +53,14 @@ const [yieldsAfterMs, yieldingShare] = [1_000, 1 / 5];
 export class Expiry {
   readonly #options: ExpiryOptions;
   #underWay = 0;
-  readonly #pace = new WavePace();
+  readonly #pace: WavePace;
   #backlogBeganMs = 0;
   /** Every entry of the wave that is applied has removed as many rows as it may. So more are due. */
   #isFull = false;
 
   constructor(options: ExpiryOptions) {
     this.#options = options;
+    this.#pace = new WavePace(options.sliceBudget);
   }
 
   tick(): void {
@@ -67,7 +69,7 @@ export class Expiry {
     const nowMs = this.#options.nowMs();
     const added = (this.#options.machine.addedDeadlines ?? 0) / expiredPerEntry;
     if (!this.#isFull) {
-      this.#pace.reset(added);
+      this.#pace.reset(added, nowMs);
       this.#backlogBeganMs = nowMs;
     }
     const count = this.#pace.entriesForWriters(added) + this.#entriesForBacklog(nowMs);

@@ -1,5 +1,6 @@
 /** The options of a replica: its identity, its limits, and ports to everything outside it. Its parts get them too. */
 
+import type { SliceBudget } from "../../budget/slice-budget.ts";
 import type {
   Clock,
   CommitStore,
@@ -93,6 +94,7 @@ export interface ReplicaParts extends ReplicaOptions {
   readonly raft: Raft;
   readonly tracer: Tracer;
   readonly traffic: Traffic;
+  readonly sliceBudget: SliceBudget;
   readonly activity: PeerActivity;
   readonly conditions: NodeConditions;
   readonly deadlines: DeadlineClock;

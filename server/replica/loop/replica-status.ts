@@ -10,6 +10,7 @@ import type { Repairs } from "../../ports.ts";
 import type { Index, NodeId } from "../../raft/entry.ts";
 import type { RoleStatus } from "./leadership.ts";
 import type { ReplicaParts } from "./replica-options.ts";
+import type { Slices } from "./slices.ts";
 
 export type ReplicaStatusOptions = Pick<
   ReplicaParts,
@@ -24,7 +25,7 @@ export type ReplicaStatusOptions = Pick<
   | "quota"
   | "raft"
   | "repairs"
->;
+> & { readonly slices: Pick<Slices, "due"> };
 
 export class ReplicaStatus {
   readonly #options: ReplicaStatusOptions;
@@ -131,6 +132,11 @@ export class ReplicaStatus {
   get mayLackAcknowledged(): boolean {
     const { appliedIndex, lastIndex } = this.#options.raft.log;
     return appliedIndex < Math.min(this.#lastIndexAtStart, lastIndex);
+  }
+
+  /** The kinds of slices that this replica proposes. Empty unless it leads. */
+  get dueSlices(): Slices["due"] {
+    return this.#options.slices.due;
   }
 
   get lacksInodes(): boolean {

@@ -8,7 +8,12 @@
  * A replica with a pending write does not rest, so the tick after a wave is never skipped. A pause needs `isPausing`.
  */
 
-import { machineNumbers } from "../../state/commands/command-header.ts";
+import type { LogEntry } from "../../raft/entry.ts";
+import {
+  commandHeaderBytes,
+  machineIn,
+  machineNumbers,
+} from "../../state/commands/command-header.ts";
 import { encodeIndexCommand, type IndexSlice } from "../../state/commands/field-index.ts";
 import { encodeCommand } from "../../state/commands/command-codec.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
@@ -18,15 +23,31 @@ import { dueSlices, sliceKeys } from "../../state/indexes/slices.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 import { WavePace } from "./wave-pace.ts";
 
-type Slice = IndexSlice | "migrateJobs";
+export type Slice = IndexSlice | "migrateJobs";
 
 export interface SlicesOptions extends Pick<
   ReplicaParts,
-  "groupSpace" | "machine" | "nowMs" | "quota" | "raft" | "traffic" | "writes"
+  | "groupSpace"
+  | "inform"
+  | "machine"
+  | "nowMs"
+  | "quota"
+  | "raft"
+  | "sliceBudget"
+  | "traffic"
+  | "writes"
 > {
   /** Called when a command was added to `writes`. */
   readonly added: () => void;
 }
+
+const migrationCommand = encodeCommand(transactionOf([], { op: "migrateJobs" }));
+
+/** Whether the entry is a slice of an index or of the migration. */
+export const isSlice = ({ data }: LogEntry): boolean =>
+  machineIn(data) === machineNumbers.indexes ||
+  (data.byteLength === commandHeaderBytes + migrationCommand.byteLength &&
+    migrationCommand.every((byte, at) => byte === data[commandHeaderBytes + at]));
 
 /** The shares of the time beside requests. Queries wait for a build and a sweep, but not for the rows of a dropped index. */
 const [awaitedShare, clearShare] = [1 / 2, 1 / 5];
@@ -34,26 +55,38 @@ const [awaitedShare, clearShare] = [1 / 2, 1 / 5];
 export class Slices {
   readonly #options: SlicesOptions;
   #inFlight = 0;
-  readonly #pace = new WavePace();
+  readonly #pace: WavePace;
   /** Slices are due, and wait for a later tick. */
   isPausing = false;
+  /** The kinds of slices that were due in the last tick. */
+  due: readonly Slice[] = [];
 
   constructor(options: SlicesOptions) {
     this.#options = options;
+    this.#pace = new WavePace(options.sliceBudget);
   }
 
   tick(): void {
     if (this.#inFlight > 0) return;
     const { machine, nowMs } = this.#options;
     const due = this.#due();
+    this.#logMigration(due);
+    this.due = due;
     const added = (machine.indexWork?.newKeys ?? 0) / sliceKeys;
     this.isPausing = false;
-    if (due.length === 0) return this.#pace.reset(added);
+    if (due.length === 0) return this.#pace.reset(added, nowMs());
     const count =
       this.#pace.entriesForWriters(added) +
       this.#pace.entriesForBacklog(nowMs(), this.#shareOf(due));
     this.isPausing = count === 0;
     for (const slice of due) for (let nth = 0; nth < count; nth++) this.#propose(slice);
+  }
+
+  #logMigration(due: readonly Slice[]): void {
+    const { inform, machine } = this.#options;
+    const [was, is] = [this.due.includes("migrateJobs"), due.includes("migrateJobs")];
+    if (is && !was) inform?.("converting the jobs of an earlier release, beside the requests");
+    if (was && !is && !machine.readRows(isSliceDue)) inform?.("converted all jobs");
   }
 
   #shareOf(due: readonly Slice[]): number | null {
@@ -81,7 +114,7 @@ export class Slices {
     };
     const isAdded =
       op === "migrateJobs"
-        ? writes.add(encodeCommand(transactionOf([], { op })), nowMs(), done, machineNumbers.keys)
+        ? writes.add(migrationCommand, nowMs(), done, machineNumbers.keys)
         : writes.add(encodeIndexCommand({ op }), nowMs(), done, machineNumbers.indexes);
     if (!isAdded) return;
     this.#inFlight++;

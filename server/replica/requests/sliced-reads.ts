@@ -11,7 +11,7 @@
  * So each response is the result of one whole attempt, and writes cannot keep a read from ending. A few listings of the newest
  * rows keep what their slices have read (`kept-rows.ts`). All other reads hold no rows while they wait.
  *
- * The slices of all replicas share `ResponseBudget.scanTime`, which is half of the thread. The checks of rows and of the log, and
+ * The slices of all replicas share `ResponseBudget.scanTime`, which is half of the thread, and which builds and sweeps yield to. The checks of rows and of the log, and
  * the count for `kv_keys`, have slices of 1 ms and a tenth of the thread. A slice can exceed its time by one statement, which
  * reads at most 16 rows. Applying an entry and the reads of a method are never interrupted.
  *

@@ -194,11 +194,16 @@ export function whyNotReady(
   if (isStandby) return null;
   if (info.repairs !== null) return repairing;
   if (info.isLeftBehind) return readFailure({ ok: false, error: "leftBehind" }, replica);
-  if (!info.isCaughtUp) return staleFailure("this node has not caught up with the leader");
+  if (!info.isCaughtUp) return replica.leadership.role === "leader" ? slowLeader : behindLeader;
   return awaitsVote(replica, self)
     ? staleFailure("this node has caught up, and waits for its vote")
     : null;
 }
+
+const behindLeader = staleFailure("this node has not caught up with the leader");
+const slowLeader = staleFailure(
+  "this node leads, but a majority has not confirmed that in time; check the load of the nodes",
+);
 
 /** Whether the node replaces a voter, or is being promoted. Until it votes, the cluster survives one failure less. */
 function awaitsVote({ configurations: { committed } }: Replica, self: NodeId): boolean {

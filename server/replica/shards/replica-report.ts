@@ -191,8 +191,8 @@ export const sweepLateMsMax = 10_000;
 type LeaderExpiry = Replica["expiryState"] | null;
 
 /**
- * The faults of a replica that only its own node can find. The report of a replica lists the conditions that hold, and
- * `server/domains/keyspaces/health/findings.ts` turns them into findings. Reports carry these names, so a name never changes.
+ * The faults and the long work of a replica, which only its own node can see. The report of a replica lists the conditions that hold, and
+ * `server/domains/keyspaces/health/findings.ts` turns the faults into findings. Reports carry these names, so a name never changes.
  */
 const checks = {
   /** The watermark grows with the replica, so the replicas on one disk can differ in this. */
@@ -208,6 +208,9 @@ const checks = {
   expiry_late: (_, expiry) => (expiry?.lateMs ?? 0) > sweepLateMsMax,
   dates_waiting: (_, expiry) => expiry?.dates === "waiting",
   dates_held: (_, expiry) => expiry?.dates === "held",
+  builds_index: ({ dueSlices }) => dueSlices.includes("build"),
+  clears_index: ({ dueSlices }) => dueSlices.includes("clear"),
+  converts_jobs: ({ dueSlices }) => dueSlices.includes("migrateJobs"),
 } satisfies Record<string, (info: ReplicaStatus, expiry: LeaderExpiry) => boolean>;
 
 export type ReplicaCondition = keyof typeof checks;

@@ -33,6 +33,7 @@ import { laggingNodes, MemberReadiness } from "./member-readiness.ts";
 import type { ShardSurvey } from "./shard-survey.ts";
 import { fragileShards, inodeObstacleOf, stopObstacleOf, stoppableNodes } from "./stop-safety.ts";
 import { upkeepWarning } from "./upkeep-findings.ts";
+import { workNotes } from "./work-notes.ts";
 
 export interface RepairFindings {
   readonly waits: readonly Finding[];
@@ -114,6 +115,7 @@ export class ClusterHealth {
     const notes = [
       ...repairs,
       ...(survey === null ? [] : logLeadNotes(survey.shards)),
+      ...(survey === null ? [] : trustingSurveys(survey).flatMap(workNotes)),
       ...archives.flatMap(({ isWarning, text }) => (isWarning ? [] : text)),
     ];
     const judged =

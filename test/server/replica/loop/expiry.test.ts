@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { SliceBudget } from "../../../../server/budget/slice-budget.ts";
 import { MapRequests } from "../../../../lab/state/map-requests.ts";
 import {
   DeadlineClock,
@@ -30,6 +31,7 @@ class Scene {
     const nextDeadlineMs = (): number => (this.dueCount > 0 ? 5 : 1_000);
     const added = () => this.addedDeadlines;
     const parts = {
+      sliceBudget: new SliceBudget(),
       traffic: { isIdle: () => this.isIdle },
       groupSpace: { shortage: null },
       quota: this.quota,

@@ -8,6 +8,7 @@ import * as assert from "uvu/assert";
 import { must } from "../../../../server/base/assert.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
 import type { Replica } from "../../../../server/replica/loop/replica.ts";
+import { SharedResources } from "../../../../server/replica/sharing/shared-resources.ts";
 import { encodeCommand } from "../../../../server/state/commands/command-codec.ts";
 import {
   machineNumbers,
@@ -24,6 +25,7 @@ import type { FileSyncs } from "../../../../storage/state/checkpoint.ts";
 import type { KeyValueStore } from "../../../../storage/state/key-value-store.ts";
 import { checkIndexes } from "../../../sim/index-checks.ts";
 import { Scene } from "../../../storage/store-scene.ts";
+import { TestTime } from "../../../test-time.ts";
 import { SimulatedNodes } from "../../nodes-scene.ts";
 
 const { tickMs } = defaultLimits;
@@ -46,9 +48,9 @@ function database(): KeyValueStore {
 class Cluster extends SimulatedNodes {
   #nextKey = 100_000;
 
-  constructor(count: number, limits = {}) {
+  constructor(count: number, limits = {}, more = {}) {
     const logSizes = { segmentBytes: 64 << 10, preallocateBytes: 64 << 10 };
-    super({ count, database, features: knownFeatures, logSizes, limits });
+    super({ count, database, features: knownFeatures, logSizes, limits, ...more });
     this.awaitLeader();
     this.time.until(() => isActive(this.leading.configurations.committed, "indexes"), 5_000);
   }
@@ -193,6 +195,51 @@ test("a build takes several slices in a tick only while no client uses the node"
   assert.ok(slicesIn(15, () => cluster.leading.read(() => {})) <= 15);
   assert.ok(slicesIn(15) > 25);
 });
+
+/** Groups on one node, each with a build that has just begun. Applying a slice takes `sliceMs`. */
+function slowBuilds(groupCount: number, sliceMs: number) {
+  const time = new TestTime();
+  const shared = new SharedResources(defaultLimits, time.clock());
+  const groups = Array.from(
+    { length: groupCount },
+    () => new Cluster(1, {}, { time, sharedBy: () => shared }),
+  );
+  for (const group of groups) group.append(8 * sliceKeys);
+  for (const group of groups) group.change("create");
+  const slices: { readonly startMs: number; readonly group: Cluster }[] = [];
+  for (const group of groups) {
+    const { machine } = group.leading;
+    const apply = machine.apply.bind(machine);
+    machine.apply = (entry) => {
+      if (entry.data[0] === machineNumbers.indexes) {
+        slices.push({ startMs: time.nowMs, group });
+        time.nowMs += sliceMs;
+      }
+      return apply(entry);
+    };
+  }
+  return { time, groups, slices };
+}
+
+for (const [what, sliceMs, hasRequests] of [
+  ["beside requests", 100, true],
+  ["without requests, if a slice stalls the node", 400, false],
+] as const) {
+  test(`the builds of all groups leave half of a slow node ${what}`, () => {
+    const { time, groups, slices } = slowBuilds(3, sliceMs);
+    while (groups.some(({ due }) => due.length > 0)) {
+      assert.ok(slices.length < 100 && time.nowMs < 100_000, "the builds do not end");
+      if (hasRequests) groups[0]?.leading.read(() => {});
+      time.run(tickMs);
+    }
+    // The first wave of a group has no measurement before it.
+    const later = slices.slice(2 * groups.length);
+    const spanMs = must(later.at(-1), "a slice").startMs - must(later[0], "a slice").startMs;
+    const share = ((later.length - 1) * sliceMs) / spanMs;
+    assert.ok(share > 0.35 && share <= 0.5, `${share}`);
+    assert.is(new Set(later.slice(0, groups.length).map(({ group }) => group)).size, groups.length);
+  });
+}
 
 test("an idle leader takes a slice in each tick, and then rests again", () => {
   const cluster = new Cluster(3);

@@ -119,6 +119,8 @@ test("a feature comes into force when the last member knows it, and not before",
   nodes.host(nodeId(3)).features = ["a", "b"];
   nodes.start(nodeId(3));
   nodes.time.until(() => isInForceEverywhere(nodes, "b"), 10_000);
+  const told = nodes.notices.filter((text) => /^enabled for good, .* features b$/.test(text));
+  assert.ok(told.length >= 3, `each node logs the feature: ${String(nodes.notices)}`);
 });
 
 test("the log of a new cluster begins with the features of its members", () => {
@@ -131,6 +133,7 @@ test("the log of a new cluster begins with the features of its members", () => {
     nodes.ids.map((id) => nodes.replica(id).configuration.revision),
     [1, 1, 1],
   );
+  assert.equal(nodes.notices, []);
 });
 
 test("each member's features are known, and which of them an upgrade waits for", () => {
