@@ -6,7 +6,7 @@
 import { mayStartNode, useSmallHeap } from "./serve/heap.ts";
 import { ignoreEnvFiles } from "../node/process/env-files.ts";
 
-/** Bun compiles a function after this multiple of the usual use. Old versions of Bun lack the setting. */
+/** Bun compiles a function after this multiple of the usual use. Bun 1.4.0 lacks the setting. */
 function scaleCompilerThresholds(factor: number): void {
   if ("Bun" in globalThis && "setJITPolicy" in Bun.unsafe) Bun.unsafe.setJITPolicy(factor);
 }

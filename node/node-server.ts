@@ -58,7 +58,6 @@ import { SharedResources } from "../server/replica/sharing/shared-resources.ts";
 import { requireSafeDisk } from "./directory/safe-disk.ts";
 import type { NodeContext } from "./running/node-context.ts";
 import { requireNoNeighbor, requireOwnCluster } from "./single/sole-member.ts";
-import { oldRuntimeWarning } from "./process/version.ts";
 import { BlockedNodes } from "./watchdog/blocked-nodes.ts";
 import type { Contacts } from "./watchdog/watchdog-thread.ts";
 
@@ -353,8 +352,7 @@ export class NodeServer {
       const deletion = opened.deletionError();
       if (deletion) this.#options.failed(deletion);
     });
-    for (const warning of [diskWarning, oldRuntimeWarning()])
-      if (warning !== null) this.log.warn(warning);
+    if (diskWarning !== null) this.log.warn(diskWarning);
     const {
       formerOwner,
       members: [own],

@@ -1,5 +1,5 @@
 /**
- * `JSON.parse` of Node.js 24 and of Deno can misread a name that has an escape (https://github.com/nodejs/node/issues/63785).
+ * `JSON.parse` of some versions of V8, as in Node.js 26.1.0, can misread a name that has an escape (https://github.com/nodejs/node/issues/63785).
  * If an earlier object had the name `emai\`, it reads `"emai\u006c"` as that name too, and not as `email`. So the result
  * depends on the past of the process, and replicas could differ.
  *

@@ -14,8 +14,7 @@ function fileOf(variable: string): string {
 
 export function runtimeCas(): string[] {
   const loaded = createRequire(import.meta.url)("node:tls") as typeof tls;
-  // Deno 2.7 lacks `getCACertificates`.
-  const usual = loaded.getCACertificates?.("default") ?? loaded.rootCertificates;
+  const usual = loaded.getCACertificates("default");
   const extra = ["NODE_EXTRA_CA_CERTS", "DENO_CERT"].map(fileOf);
   return [...usual, ...extra].filter((text) => text !== "");
 }

@@ -21,30 +21,30 @@ export function versionLine(): string {
   return `kv/${version} ${platform}-${arch} ${runtime}-v${versions[runtime] ?? "?"} ${commit}`;
 }
 
-/** The oldest versions that pass the tests of `docs/start/install.md`, with the faults of older ones. */
+/**
+ * The oldest versions that pass the tests of `docs/start/install.md`. Bun and Deno also report a version of Node.js, so they come first.
+ *
+ * - Older versions of Bun cannot connect nodes with a secret, or release the lock of a directory.
+ * - Older versions of Deno lack the unit of free space, or the hooks for the watchdog.
+ * - The SQLite of Node.js 26.0.0 returns a text only up to its first NUL, with which hidden keys begin.
+ */
 const oldestRuntimes = [
-  { name: "Bun", oldest: "1.4.0", fault: "nodes with a secret cannot connect" },
-  { name: "Deno", oldest: "2.7.14", fault: "syncs and encrypted connections can fail" },
+  { id: "bun", name: "Bun", oldest: "1.4.0" },
+  { id: "deno", name: "Deno", oldest: "2.9.10" },
+  { id: "node", name: "Node.js", oldest: "26.1.0" },
 ];
-
-/** Null if the runtime is new enough. This is no error, because some programs work on older versions. */
-export function oldRuntimeWarning(versions: NodeJS.Dict<string> = process.versions): string | null {
-  for (const { name, oldest, fault } of oldestRuntimes) {
-    const found = versions[name.toLowerCase()];
-    if (found !== undefined && rankOf(found) < rankOf(oldest))
-      return `${name} ${found} is too old, so ${fault}; use ${name} ${oldest} or newer`;
-  }
-  return null;
-}
 
 const rankOf = (text: string): number =>
   text.split(".", 3).reduce((rank, part) => 1_000 * rank + Number.parseInt(part, 10), 0);
 
-/** Throws a `StartError` on an old Node.js. The SQLite of 26.0.0 returns a text only up to its first NUL, with which hidden keys begin. */
+/** Throws a `StartError` if the runtime is too old to run a node. */
 export function requireRuntime(versions: NodeJS.Dict<string> = process.versions): void {
-  const { node = "", bun, deno } = versions;
-  if ((bun ?? deno) !== undefined || rankOf(node) >= rankOf("26.1.0")) return;
-  throw new StartError(
-    `Node.js ${node} is too old to run a node; use Node.js 26.1 or newer, or Bun`,
-  );
+  for (const { id, name, oldest } of oldestRuntimes) {
+    const found = versions[id];
+    if (found === undefined) continue;
+    if (rankOf(found) >= rankOf(oldest)) return;
+    throw new StartError(
+      `${name} ${found} is too old to run a node; use ${name} ${oldest} or newer`,
+    );
+  }
 }

@@ -16,7 +16,6 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
-import type * as v8 from "node:v8";
 import type { Worker } from "node:worker_threads";
 import { labelsBytesMax, noticeMs, type EndedRun } from "../../server/protocol/block-notice.ts";
 import { startThread } from "../../storage/disk/start-thread.ts";
@@ -193,13 +192,12 @@ export class ThreadWatchdog implements Watchdog {
 
   /** Returns the function that removes the hooks. */
   #hookPromises(): () => void {
-    // Older versions of Deno lack them.
-    const { promiseHooks }: Partial<typeof v8> = process.getBuiltinModule("node:v8");
-    const unhook = promiseHooks?.createHook({
+    const { promiseHooks } = process.getBuiltinModule("node:v8");
+    const unhook = promiseHooks.createHook({
       before: () => this.#noteJob(this.#jobContext.getStore() ?? 0),
       after: () => this.#noteJob(0),
     });
-    return () => void unhook?.();
+    return () => void unhook();
   }
 
   #showProgress(): void {

@@ -7,7 +7,6 @@
 
 import { Buffer } from "node:buffer";
 import { closeSync, constants, openSync } from "node:fs";
-import { types } from "node:util";
 import type * as ffi from "bun:ffi";
 import { cFunctions } from "./c-library.ts";
 
@@ -103,12 +102,10 @@ function loadForBun(): typeof flockDirectory {
     const descriptor = dirfd(directory);
     // Bun leaves the descriptors of a terminated worker open, but frees its buffers. So `closedir` is the deallocator of a buffer.
     const given = [directory, 0, 1, Reflect.get(closedir, "ptr")];
-    const owner: unknown = Reflect.apply(toArrayBuffer, null, given);
+    const owner = Reflect.apply(toArrayBuffer, null, given) as ArrayBuffer;
     const close = (): void => {
       flock(descriptor, unlock);
-      // Before 1.4.0, Bun returns an error in place of the buffer.
-      if (types.isArrayBuffer(owner)) owner.transfer(0);
-      else closedir(directory);
+      owner.transfer(0);
     };
     return keptIfLocked(close, () => {
       if (flock(descriptor, lockAtOnce) === 0) return true;

@@ -26,8 +26,7 @@ import { syncFile } from "./file-sync.ts";
 import { freeInSlices, removeLarge, WriteBack } from "./large-file.ts";
 import { isNoRoom } from "./no-room.ts";
 
-export type FileSystem = Pick<StatsFs, "bavail" | "blocks" | "bsize"> & {
-  readonly frsize?: number;
+export type FileSystem = Pick<StatsFs, "bavail" | "blocks" | "frsize"> & {
   readonly files?: number;
   readonly ffree?: number;
 };
@@ -232,21 +231,12 @@ export class NodeDisk implements Disk {
  * POSIX counts blocks in units of `frsize`, while `bsize` is the best size for a write. The two differ, for
  * example, in folders that Docker Desktop shares.
  */
-export function spaceOf({
-  bavail,
-  blocks,
-  bsize,
-  frsize,
-  files = 0,
-  ffree = 0,
-}: FileSystem): Space {
-  // Older versions of Node.js do not report `frsize`.
-  const blockBytes = frsize || bsize;
+export function spaceOf({ bavail, blocks, frsize, files = 0, ffree = 0 }: FileSystem): Space {
   // A file system without a limit reports 0 inodes, or an impossible number of free inodes.
   const hasInodes = files > 0 && ffree >= 0 && ffree <= files;
   return {
-    freeBytes: blocks === 0 ? unknownDiskBytes : bavail * blockBytes,
-    totalBytes: blocks === 0 ? unknownDiskBytes : blocks * blockBytes,
+    freeBytes: blocks === 0 ? unknownDiskBytes : bavail * frsize,
+    totalBytes: blocks === 0 ? unknownDiskBytes : blocks * frsize,
     ...(hasInodes && { inodes: { free: ffree, total: files } }),
   };
 }

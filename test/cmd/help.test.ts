@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { commands } from "../../cmd/commands.ts";
 import { commandHelp } from "../../cmd/help.ts";
-import { oldRuntimeWarning, requireRuntime } from "../../node/process/version.ts";
+import { requireRuntime } from "../../node/process/version.ts";
 import { settingNamed, versionIn } from "../e2e/settings/table.ts";
 
 test("touch says that its time is needed, in either place", () => {
@@ -29,19 +29,20 @@ test("the help lists each command once under a heading, with put and get first",
 test("a runtime that is too old for a node says which one is not", () => {
   assert.throws(
     () => requireRuntime({ node: "26.0.0" }),
-    /^Node\.js 26\.0\.0 is too old .* Node\.js 26\.1 or newer/,
+    /^Node\.js 26\.0\.0 is too old .* Node\.js 26\.1\.0 or newer/,
   );
   requireRuntime({ node: "26.1.0" });
   requireRuntime({ node: "24.3.0", bun: "1.4.0" });
   requireRuntime();
 });
 
-test("a Bun or a Deno before the version of the manual gets a warning", () => {
+test("a Bun or a Deno before the version of the manual runs no node", () => {
   for (const runtime of ["Bun", "Deno"]) {
     const { name } = settingNamed(runtime);
-    const warningOf = (found?: string) => oldRuntimeWarning({ [runtime.toLowerCase()]: found });
-    assert.match(String(warningOf("1.3.14")), `use ${name} or newer`);
-    assert.equal([versionIn(name), "2.10.0+canary", undefined].map(warningOf), [null, null, null]);
+    const start = (found?: string) =>
+      requireRuntime({ node: "26.1.0", [runtime.toLowerCase()]: found });
+    assert.throws(() => start("1.3.14"), new RegExp(`is too old .* use ${name} or newer`));
+    for (const found of [versionIn(name), "2.10.0+canary", undefined]) start(found);
   }
 });
 

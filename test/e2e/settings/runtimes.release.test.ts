@@ -23,16 +23,16 @@ scopedTest(ofSource.name, async (scope) => {
   await walk(scope, [...(await runtimeOf(scope, ofSource)), join(root, "cmd/kv.ts")]);
 });
 
-scopedTest("on an older Bun, a single node warns, and still stops and restarts", async (scope) => {
-  const bun = await runtimeOf(scope, { ...settingNamed("Bun"), name: "Bun 1.3.14" });
-  const program = `
+scopedTest(
+  "on an older Bun, a node does not start, and names the version to use",
+  async (scope) => {
+    const bun = await runtimeOf(scope, { ...settingNamed("Bun"), name: "Bun 1.3.14" });
+    const program = `
     import { startNode } from "${join(root, "node/start-node.ts")}";
-    for (const _ of [1, 2]) {
-      await using node = await startNode({ single: true, dataDir: "data" });
-      console.log("count", (await node.kv.incr("n")).value);
-    }`;
-  const output = await mustRun(scope, scope.temporaryDirectory(), [...bun, "-e", program]);
-  for (const text of ["Bun 1.3.14 is too old", "count 2"]) assert.match(output, text);
-});
+    console.log(await startNode({ single: true, dataDir: "data" }).catch(String));`;
+    const output = await mustRun(scope, scope.temporaryDirectory(), [...bun, "-e", program]);
+    assert.match(output, "Bun 1.3.14 is too old to run a node; use Bun");
+  },
+);
 
 test.run();

@@ -9,15 +9,14 @@ import { syncDirectory } from "../../../storage/disk/directory-sync.ts";
 import { NodeDisk, spaceOf } from "../../../storage/disk/node-disk.ts";
 
 test("free space is counted in the unit of the block counts, not in the best size for writes", () => {
-  const blocks = { blocks: 1_000, bavail: 10, bsize: 1 << 20 };
-  const inBlocks = { freeBytes: 10 * 4_096, totalBytes: 1_000 * 4_096 };
-  assert.equal(spaceOf({ ...blocks, frsize: 4_096 }), inBlocks);
-  assert.equal(spaceOf({ ...blocks, bsize: 4_096 }), inBlocks);
+  const reported = { blocks: 1_000, bavail: 10, bsize: 1 << 20, frsize: 4_096 };
+  assert.equal(spaceOf(reported), { freeBytes: 10 * 4_096, totalBytes: 1_000 * 4_096 });
+  assert.ok(new NodeDisk().space(tmpdir()).totalBytes > 0, "the runtime reports that unit");
 });
 
 test("inodes are counted only if the file system has a limit", () => {
   const inodesOf = (files: number, ffree: number) =>
-    spaceOf({ blocks: 1, bavail: 1, bsize: 1, files, ffree }).inodes;
+    spaceOf({ blocks: 1, bavail: 1, frsize: 1, files, ffree }).inodes;
   assert.equal(inodesOf(100, 0), { free: 0, total: 100 });
   assert.not(inodesOf(0, 0) ?? inodesOf(100, -1) ?? inodesOf(100, 2 ** 64));
 });
@@ -35,11 +34,11 @@ test("a directory that cannot be synced is no error, and the caller can tell", (
 });
 
 test("a file system that reports no size has room", () => {
-  assert.equal(spaceOf({ blocks: 0, bavail: 0, bsize: 4_096 }), {
+  assert.equal(spaceOf({ blocks: 0, bavail: 0, frsize: 4_096 }), {
     freeBytes: 2 ** 50,
     totalBytes: 2 ** 50,
   });
-  assert.is(spaceOf({ blocks: 1, bavail: 0, bsize: 4_096 }).freeBytes, 0);
+  assert.is(spaceOf({ blocks: 1, bavail: 0, frsize: 4_096 }).freeBytes, 0);
 });
 
 test.run();
