@@ -290,7 +290,7 @@ export class KeyspaceRestorer implements Restoring {
     // An empty shard is asked to lose all its data.
     const isAccepted = asked.acceptsLoss === true || asked.isEmpty === true;
     if (!isAccepted && mixesInstants(survey.catalog, asked, this.#clusterIn(survey)))
-      return mixedInstants([asked.shard], loss ? [loss.detail] : []);
+      return mixedInstants([asked.shard]);
     return loss ?? (old && oldNodesObstacle(survey, old.shard, asked)) ?? { ok: true, old, survey };
   }
 
@@ -366,7 +366,7 @@ export class KeyspaceRestorer implements Restoring {
       return obstacle;
     } catch (error) {
       if (!this.#isStopped) directory.replicas.remove(group);
-      return failureOfFiles(error, file);
+      return failureOfFiles(error, file, asked.fromNode);
     }
   }
 
@@ -374,9 +374,10 @@ export class KeyspaceRestorer implements Restoring {
     const { cluster, files } = this.#options;
     if (file !== null) return files.uploadedSource(file, target);
     const { shard } = must(old, "only a backup restores a deleted keyspace");
+    const cutsLog = asked.losesWritesOn?.some((id) => id === asked.fromNode) === true;
     return asked.isEmpty === true
       ? emptySource(shard, cluster().replica.configurations.committed)
-      : files.replicaSource(shard, asked.isForced);
+      : files.replicaSource(shard, cutsLog);
   }
 
   async #copy(
@@ -528,13 +529,20 @@ export class KeyspaceRestorer implements Restoring {
 }
 
 /** No error of a restore ends the node, because its files are not those of a running group. `upload` may be any bytes. */
-function failureOfFiles(error: unknown, upload: string | null = null): Failure {
+function failureOfFiles(
+  error: unknown,
+  upload: string | null = null,
+  fromNode: NodeId | null = null,
+): Failure {
   if (isFullDisk(error) || isFullDatabase(error)) return noSpace;
   const { message } = error as Error;
   if (error instanceof DiskError) return { ok: false, code: "internal", detail: message };
   if (upload === null) {
     const isOfLog = error instanceof StateDamaged && isLogFile(error.path);
-    const cut = isOfLog ? "; --force uses this replica, and loses the writes after the damage" : "";
+    const cut =
+      isOfLog && fromNode !== null
+        ? `; --lose-writes-on ${fromNode} uses this replica, and loses the writes after the damage`
+        : "";
     return restoreConflict(`${message}; name another node, or a backup (--file)${cut}`);
   }
   const isOfFile = error instanceof StateDamaged || error instanceof SqliteError;

@@ -493,7 +493,7 @@ export class Following implements StandbyPort {
     if (standby === null || shards === null) return notStandby;
     const { replica, log } = this.#options.keeper.offered ?? {};
     if (!replica || !log || replica.appliedIndex === 0 || !shards.isSettled) return isIncomplete;
-    if (shards.missing.length > 0 && !isForced && !acceptsMissing) {
+    if (shards.missing.length > 0 && !acceptsMissing) {
       const detail =
         `${lackOfStandby(shards.missing)}; promote with --accept-missing (over HTTP: ?acceptMissing), and fill what is missing from a backup ` +
         "with kv keyspace restore";

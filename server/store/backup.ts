@@ -57,8 +57,10 @@ export interface RestoreRequest {
   readonly isEmpty?: boolean;
   /** Whether a shard that has lost its majority may be replaced. */
   readonly isForced: boolean;
-  /** Whether a copy that is newer than the source or cannot be compared with it, and messages between shards, may be lost. Default: false. */
+  /** Whether messages between shards may be lost or count twice. Default: false. */
   readonly acceptsLoss?: boolean;
+  /** The nodes whose copies may lose writes: copies that are newer than the source or cannot be compared, and a source with a damaged log. */
+  readonly losesWritesOn?: readonly NodeId[] | undefined;
   /** Whether the client restores all shards in their order, from one consistent cut. Default: false. */
   readonly isOfWholeCut?: boolean;
   /** Whether the processes of the removed nodes have ended, so that the restore need not wait for them. Default: false. */

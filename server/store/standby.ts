@@ -152,8 +152,8 @@ export interface StandbyPort {
   standby(): Promise<Result<StandbyInfo>>;
   changeStandby(change: StandbyChange): Promise<Result<StandbyInfo>>;
   /**
-   * Makes this node a cluster of its own. Fails with `conflict` if the source still answers or keyspaces are missing, unless
-   * forced. `acceptsMissing` skips only the second check. Only `acceptsLoss` permits the loss of messages between shards.
+   * Makes this node a cluster of its own. Fails with `conflict` if the source still answers, if keyspaces are missing, or if
+   * messages between shards may be lost. Each parameter skips one of these checks.
    */
   promote(
     isForced: boolean,

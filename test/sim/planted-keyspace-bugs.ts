@@ -60,7 +60,7 @@ const recoveryBugs: readonly PlantedBug[] = [
   {
     name: "recovery: a restore takes an older copy although a newer one answers",
     file: "server/domains/keyspaces/health/copies.ts",
-    find: "source !== null && isNewer(newest.last, source)",
+    find: "source !== null && isNewer(last, source)",
     replace: "false",
   },
   {

@@ -107,7 +107,6 @@ export async function restoreKeyspaceFromArchive(
     target,
     keyspace,
     withOthers: false,
-    acceptsLoss: values.acceptLoss,
   });
   if (target.kind === "revision" && plans[0]?.settings?.shardDepth !== undefined) {
     const shard = Math.floor(target.revision / indexesOfShard);

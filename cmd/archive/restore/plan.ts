@@ -57,7 +57,7 @@ export interface RestoreWish extends Pick<KeyspacePlan, "ifLost"> {
   readonly withOthers: boolean;
   /** What is already known to be lost, such as a damaged end of the archive. Default: nothing. */
   readonly losses?: readonly string[];
-  /** Whether `losses` are accepted, and another keyspace may be missing, or older than the target. Default: false. */
+  /** With `withOthers`: whether `losses` are accepted, and another keyspace may be missing, or older than the target. Default: false. */
   readonly acceptsLoss?: boolean | undefined;
   readonly warn: (text: string) => void;
 }
@@ -118,6 +118,11 @@ export class RestorePlanner {
           `${lacks} from ${isoTime(around.point.endMs)} to that time, so it gets an earlier state`,
         );
     }
+    // The restore of one shard always needs --accept-loss, so that flag must not accept the loss of the newest writes too.
+    if (losses.length > 0 && !withOthers)
+      throw new StartError(
+        `${losses.join("; ")}; to restore the state before that, add --at ${isoTime(found.point.endMs)}`,
+      );
     if (losses.length > 0 && wish.acceptsLoss !== true)
       throw new StartError(`${losses.join("; ")}; to restore nevertheless, add --accept-loss`);
     for (const loss of losses) warn(loss);

@@ -291,10 +291,8 @@ export const promoteStandby = operation({
   summary: "On a standby: makes it a cluster of its own",
   route: "POST /v1/standby/promote",
   query: {
-    force: switchField("Promote even if the source still answers, or keyspaces are missing."),
-    acceptMissing: switchField(
-      "Promote even if keyspaces are missing, but not if the source answers.",
-    ),
+    force: switchField("Promote even if the source still answers."),
+    acceptMissing: switchField("Promote even if keyspaces are missing."),
     acceptLoss: switchField("Promote even if messages between shards may be lost or count twice."),
   },
   answer: plainKind("The new cluster.", promotedJson),

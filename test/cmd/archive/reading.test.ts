@@ -201,6 +201,19 @@ check(
   },
 );
 
+check("the restore of one keyspace accepts a damaged end only with its time", async (written) => {
+  const shop = written.create("shop");
+  await written.point(1_000);
+  shop.put("a", 1_500);
+  await written.point(2_000);
+  const ofShop = { keyspace: "shop", withOthers: false, acceptsLoss: true };
+  const newest = await written.restore(undefined, ofShop);
+  assert.match(newest, /^keyspace shop reached /);
+  const refused = await written.restore(undefined, { ...ofShop, losses: ["its end is damaged"] });
+  const [, time = ""] = /^error: its end is damaged; .* add --at (\S+)$/.exec(refused) ?? [];
+  assert.is(await written.restore(Date.parse(time), ofShop), newest, refused);
+});
+
 /** Both keyspaces have a point in each second from 1 to 8. `default` gets a new base at 4 s, and `shop` after a gap at 6 s. */
 async function writeEightSeconds(written: WrittenArchive): Promise<void> {
   const [{ main }, shop] = [written, written.create("shop")];

@@ -74,7 +74,7 @@ scenario("a restore that would fill the disk gives its space back at once", asyn
 });
 
 scenario(
-  "a replica of another cluster whose log is damaged is cut only with force",
+  "a replica of another cluster whose log is damaged is cut only if its node is named",
   async (scope) => {
     const scene = await backupScene(scope);
     await scene.stopAll();
@@ -84,9 +84,15 @@ scenario(
     rmSync(`${path}/synced`);
     const { kv, server } = await loneNode(scope, scene.options[1]);
     const fromNode = nodeId(2);
-    assert.match(await restoreAt(server, "mail", { fromNode }), /^conflict: .*synced.* --force/);
+    assert.match(
+      await restoreAt(server, "mail", { fromNode, force: true }),
+      /^conflict: .*synced.* --lose-writes-on 2 /,
+    );
     assert.not.ok(existsSync(`${path}/synced`), "the source is unchanged");
-    assert.match(await restoreAt(server, "mail", { fromNode, force: true }), /is restored/);
+    assert.match(
+      await restoreAt(server, "mail", { fromNode, loseWritesOn: [fromNode] }),
+      /is restored/,
+    );
     await scene.assertRestored(kv, "mail");
   },
 );

@@ -67,8 +67,9 @@ scenario("a restore refuses to delete a copy that is newer than its source", asy
   await untilLost(server);
   assert.match(
     await restoreAt(server, "shop", from(1)),
-    /^conflict: .* on node 2, which may be newer .*: node 2 is down; .* --accept-loss/,
+    /^conflict: .* on node 2, which may be newer .*: node 2 is down; .* --lose-writes-on 2 /,
   );
+  assert.match(await restoreAt(server, "shop", { ...from(1), acceptLoss: true }), /node 2 is down/);
   const health = await server.shards.keyspaces.health();
   assert.match(
     health.ok ? health.problems.join() : "",
@@ -87,6 +88,12 @@ scenario("a restore refuses to delete a copy that is newer than its source", asy
     /^conflict: node 1 has a newer copy .* run kv keyspace restore shop --from-node 1 --force/;
   assert.match(await restoreAt(server, "shop", from(2)), naming);
   assert.match(await restoreAt(server, "shop", { file, force: true }), naming);
+  // Each restore of several shards from replicas needs that flag, so it must not accept this loss.
+  assert.match(await restoreAt(server, "shop", { ...from(2), acceptLoss: true }), naming);
+  assert.match(
+    await restoreAt(server, "shop", { ...from(2), loseWritesOn: [nodeId(3)] }),
+    /^conflict: node 1 has a newer copy .* add --lose-writes-on 1,3 /,
+  );
   assert.ok(existsSync(`${dataDir}/node-1/group-1`));
   assert.match(await restoreAt(server, "shop", from(1)), /is restored/);
   assert.is((await scene.nodeOf(1).kv.keyspace("shop").get("k"))?.text(), "new");
@@ -112,7 +119,10 @@ scenario(
       server.shards.replicas.problems.join(),
       /of keyspace shop, .* keep it, and run kv/,
     );
-    assert.match(await restoreAt(server, "shop", { file, acceptLoss: true }), /is restored/);
+    assert.match(
+      await restoreAt(server, "shop", { file, loseWritesOn: [nodeId(1)] }),
+      /is restored/,
+    );
     assert.is((await kv.keyspace("shop").get("k"))?.text(), "old");
   },
 );

@@ -13,6 +13,7 @@ import { scenario, type Scope } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { endpointOf, loneNode, refusalOf, restoreAt, restoredCluster } from "./backup-scene.ts";
 import { keyspaceNodes, settleMs } from "./keyspace-nodes.ts";
+import { typeAt } from "./managed-nodes.ts";
 import { standbyOf } from "./standby-scene.ts";
 
 const keys = Array.from({ length: 12 }, (_, at) => `${at}/key`);
@@ -101,7 +102,7 @@ scenario("a standby keeps its copy of a restored shard, at most twice", async (s
   rmSync(kept, { recursive: true });
   await standby.untilValue("shop", lostKey, "third");
 
-  assert.is((await standby.ask("POST /v1/standby/promote?force")).status, 200);
+  assert.is((await standby.ask("POST /v1/standby/promote?force&acceptMissing")).status, 200);
   await untilHealth(/kept-group-\d+ has keyspace shop, shard 2/);
 });
 
@@ -141,8 +142,9 @@ scenario("a shard of which a node keeps a copy starts empty only at a loss", asy
     await restoreAt(server, "shop", empty),
     /^conflict: restored shards 1, 2, but not shard 0: node 1 has a newer copy .* --from-node 1/,
   );
+  assert.match(await restoreAt(server, "shop", { ...empty, acceptLoss: true }), /a newer copy/);
   assert.match(
-    await restoreAt(server, "shop", { ...empty, acceptLoss: true }),
+    await typeAt(server, "keyspace restore shop --empty --force --lose-writes-on 1,2"),
     /^shard 0 .* empty/,
   );
   assert.is(await kv.keyspace("shop").count(), 0);

@@ -147,7 +147,7 @@ scenario("shards of different instants need --accept-loss", async (scope) => {
   assert.match((await restored(scope, file, { acceptsLoss: true })).text, "keyspace bank with");
 
   await Promise.all([1, 2, 3].map((id) => source.nodeOf(id).stop()));
-  const refused = await standby.ask("POST /v1/standby/promote?force");
+  const refused = await standby.ask("POST /v1/standby/promote?force&acceptMissing");
   assert.match(refused.text, /"status":409.*the shards of bank may end .*--accept-loss/);
   assert.is((await standby.ask("POST /v1/standby/promote?acceptMissing&acceptLoss")).status, 200);
 });

@@ -50,7 +50,12 @@ scenario("a standby names a keyspace that does not fit, and an unknown lag", asy
     (await ask("POST /v1/standby/promote")).text,
     /has at least \d+ entr.* lacks; the lag of mail is unknown; to lose no write, /,
   );
-  const { warning } = (await ask("POST /v1/standby/promote?force")).json();
+  // Each planned move needs `force`, so it must not accept that a keyspace is missing.
+  assert.match(
+    (await ask("POST /v1/standby/promote?force")).text,
+    /lacks .*wide.*--accept-missing/,
+  );
+  const { warning } = (await ask("POST /v1/standby/promote?force&acceptMissing")).json();
   assert.match(String(warning), /has at least \d+ entr.* lacks; .* keep its data directories/);
 });
 
@@ -101,7 +106,7 @@ scenario("a promoted standby is not drained because a node of its source was", a
   const { shards } = node().server;
   await until("the standby has the catalog", settleMs, () => shards.catalog.table.current.nodes[0]);
   assert.not.match((await ask("GET /v1/health")).text, "mail", "the operator has left it out");
-  assert.is((await ask("POST /v1/standby/promote?force")).status, 200);
+  assert.is((await ask("POST /v1/standby/promote?force&acceptMissing")).status, 200);
   assert.match(await restoreAt(node().server, "mail", { file }), /is restored/);
   assert.is((await node().kv.keyspace("mail").get("k"))?.text(), "first");
   assert.equal(shards.catalog.table.current.nodes, []);

@@ -87,7 +87,7 @@ scenario("a standby follows keyspaces that move, are deleted, or are restored", 
   await untilGroups(path, 0, 2);
   // A keyspace that is no longer chosen keeps its directory.
   await standby.restart(undefined, { followKeyspaces: "default" });
-  const promoted = await ask("POST /v1/standby/promote?force");
+  const promoted = await ask("POST /v1/standby/promote?force&acceptMissing");
   assert.equal(promoted.json()["missingKeyspaces"], ["other"]);
   assert.equal(groupsIn(path), ["group-0", "group-2"]);
 });

@@ -166,7 +166,7 @@ scenario(
     );
     for (const request of [read, "GET /keyspaces/mail/v1/watch?key=k"])
       assert.match((await ask(request, asAdmin)).text, /"status":503.*since its start/);
-    const promoted = await ask("POST /v1/standby/promote?force", asAdmin);
+    const promoted = await ask("POST /v1/standby/promote?force&acceptMissing", asAdmin);
     assert.equal(promoted.json()["missingKeyspaces"], ["shop", "half"]);
     assert.equal(groupsIn(standby.path), ["group-0", "group-1", "group-3"]);
     const statusOf = async (shard: number) =>

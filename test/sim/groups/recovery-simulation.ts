@@ -10,7 +10,7 @@
  * A restore waits ten minutes for removed nodes. To save time, the clocks of all machines leap between two attempts.
  * `recovery-clients.ts` has the checks.
  *
- * The lost nodes are learners of group 0. Two groups must never serve one shard, and a restore without `--accept-loss` must
+ * The lost nodes are learners of group 0. Two groups must never serve one shard, and a restore without `--lose-writes-on` must
  * keep every write that a remaining voter has applied. With every fourth seed, a standby follows, and must keep its copy.
  */
 
@@ -301,7 +301,8 @@ class RecoverySimulation extends SettlingCluster implements RestoringWorld {
       upload: isOfReplica ? null : "backup",
       fromNode: isOfReplica ? id : null,
       isForced: true,
-      acceptsLoss: this.#acceptsLoss,
+      acceptsLoss: true,
+      losesWritesOn: this.#acceptsLoss ? options.wanted : [],
       areOldNodesStopped: options.loss === "stopped" && random.float() < 0.5,
       isDryRun: false,
       settings: { replicas: options.wanted.length, maxBytes: null, zones: null },

@@ -8,7 +8,7 @@ import { searchSeeds } from "../seed-search.ts";
 const states = [
   "a shard is restored from a replica",
   "a shard is restored from a backup",
-  "a restore fails: acceptLoss",
+  "a restore fails: loseWritesOn",
   "a restore fails: oldNodesStopped",
   "a removed node answers",
   "a call goes to the old group after the restore",

@@ -3,7 +3,7 @@
  *
  * | The restore is rejected | Because | Unless |
  * |---|---|---|
- * | if a copy is newer than the source, or a voter cannot be compared | it deletes or abandons that copy | `acceptsLoss` |
+ * | if a copy is newer than the source, or a voter cannot be compared | it deletes or abandons that copy | `losesWritesOn` has its node |
  * | while a removed node may still serve the shard (`last-removal.ts`) | two groups would serve one shard | `areOldNodesStopped` |
  */
 
@@ -85,29 +85,34 @@ export function lossObstacle(
   { asked, source }: { readonly asked: RestoreRequest; readonly source: SourceEnd | null },
 ): Failure | null {
   const { catalog, topology } = survey;
-  const { fromNode, acceptsLoss } = asked;
-  if (acceptsLoss === true) return null;
+  const { fromNode, losesWritesOn = [] } = asked;
+  const isProtected = (id: NodeId): boolean => id !== fromNode && !losesWritesOn.includes(id);
+  const flagFor = (ids: readonly NodeId[]): string =>
+    `--lose-writes-on ${[...losesWritesOn, ...ids].sort((a, b) => a - b).join()}`;
   const subject = subjectOfShard(catalog, shard);
-  const newest = copiesOf(survey, shard).find(({ node }) => node !== fromNode);
+  const newer = copiesOf(survey, shard).filter(
+    ({ node, last }) => isProtected(node) && source !== null && isNewer(last, source),
+  );
+  const [newest] = newer;
   const isMissing = shard.clusterId !== topology.clusterId;
-  if (newest !== undefined && source !== null && isNewer(newest.last, source)) {
+  if (newest !== undefined && source !== null) {
     const command = restoreCommandOf(catalog, shard, newest.node) + (isMissing ? "" : " --force");
     return lossConflict(
       `node ${newest.node} has a newer copy of ${subject}: its log ends with ${lastEntryText(newest.last)}, and ` +
-        `${sourceText(source, fromNode)}; run ${command}, or add --accept-loss to lose the newer writes for good`,
+        `${sourceText(source, fromNode)}; run ${command}, or add ${flagFor(newer.map(({ node }) => node))} to lose the newer writes for good`,
     );
   }
   // The directories of a missing shard are not deleted, and their nodes may never come back.
   if (isMissing) return null;
   const unknown = shard.voters
     .map(({ node }) => node)
-    .filter((id) => id !== fromNode && votesOn(shard, id) && nodeIn(topology, id) !== undefined)
+    .filter((id) => isProtected(id) && votesOn(shard, id) && nodeIn(topology, id) !== undefined)
     .filter((id) => lastEntryOn(survey, shard, id) === undefined);
   if (unknown.length === 0) return null;
   const reasons = unknown.map((id) => `node ${id} ${whyUnknown(survey, shard, id)}`);
   return lossConflict(
     `the restore deletes the replicas of ${subject} on ${nodesPhrase(unknown)}, which may be newer than its source: ` +
-      `${reasons.join(", ")}; correct that and try again, or add --accept-loss to lose their writes for good`,
+      `${reasons.join(", ")}; correct that and try again, or add ${flagFor(unknown)} to lose their writes for good`,
   );
 }
 
@@ -120,7 +125,7 @@ function whyUnknown(survey: ShardSurvey, shard: Shard, id: NodeId): string {
 
 const lossConflict = (detail: string): Failure => ({
   ...restoreConflict(detail),
-  field: "acceptLoss",
+  field: "loseWritesOn",
 });
 
 /** Covers clocks that differ in speed by 2 %, and the second after which a node ends its streams. */

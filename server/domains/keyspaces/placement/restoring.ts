@@ -144,16 +144,13 @@ export function mixesInstants(
   });
 }
 
-/** `losses` are the other refusals that the same flag would accept. */
-export const mixedInstants = (shards: readonly number[], losses: readonly string[]): Failure => ({
+export const mixedInstants = (shards: readonly number[]): Failure => ({
   ...restoreConflict(
     `${shardsPhrase(shards)} may get another instant than the other shards, so messages and jobs between objects of two shards may be lost or count twice; ` +
-      `to restore nevertheless, add --accept-loss${losses.map((loss) => alsoAccepted + loss).join("")}`,
+      "to restore nevertheless, add --accept-loss",
   ),
   field: "wholeCut",
 });
-
-export const alsoAccepted = "; that flag also accepts this: ";
 
 export const isMixed = ({ code, field }: Failure): boolean =>
   code === "conflict" && field === "wholeCut";
