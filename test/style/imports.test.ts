@@ -224,7 +224,7 @@ const shellRooms: Readonly<Record<string, readonly string[]>> = {
   "cmd/remote/": [],
   "cmd/directory/": ["cmd/process/", "cmd/command-line/", "cmd/remote/"],
   "cmd/serve/": ["cmd/process/", "cmd/command-line/", "cmd/remote/", "cmd/directory/"],
-  "cmd/archive/store/": [],
+  "cmd/archive/store/": ["cmd/process/"],
   "cmd/archive/key/": ["cmd/archive/store/"],
   "cmd/certificates/": ["cmd/process/", "cmd/command-line/", "cmd/archive/key/"],
   "cmd/archive/read/": ["cmd/process/", "cmd/remote/", "cmd/archive/store/", "cmd/archive/key/"],
