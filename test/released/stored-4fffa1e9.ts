@@ -100,20 +100,24 @@ export async function assertFlowReads(node: ClusterNode, moment: Moment): Promis
 }
 
 /** The groups take turns, and keep their limits and their order. */
-async function assertGroupsContinue(kv: Client, { prefix }: Keyspace): Promise<void> {
+export async function assertGroupsContinue(
+  kv: Client,
+  prefix: string,
+  { firstTakes, groupOrder }: Pick<typeof sample, "firstTakes" | "groupOrder">,
+): Promise<void> {
   const hooks = kv.jobs(`${prefix}hooks`);
   const first = [];
   for (let job; (job = await hooks.take({ ttl: "1h" }));) first.push(job);
   assert.equal(
     first.map((job) => job.text()),
-    sample.firstTakes,
+    firstTakes,
   );
   for (const job of first) await job.finish();
   assert.is(await hooks.cancel("held0"), true);
   const order: Record<string, string[]> = {};
   for (let job; (job = await hooks.take({ ttl: "1h" })); await job.finish())
     (order[String(job.group)] ??= []).push(job.text());
-  assert.equal(order, sample.groupOrder);
+  assert.equal(order, groupOrder);
 }
 
 /** The stored steps return their results without running again, and the jobs end. */
@@ -167,7 +171,7 @@ async function assertFlowsResume(kv: Client, { prefix }: Keyspace): Promise<void
 export async function assertFlowChanges(node: ClusterNode): Promise<void> {
   for (const keyspace of flowKeyspaces) {
     using kv = connect(urlOfNode(node), { keyspace: keyspace.name, timeout: loadTimeoutMs });
-    await assertGroupsContinue(kv, keyspace);
+    await assertGroupsContinue(kv, keyspace.prefix, sample);
     await assertFlowsResume(kv, keyspace);
     const counters = await Array.fromAsync(kv.list({ prefix: `${keyspace.prefix}count/` }));
     assert.equal(

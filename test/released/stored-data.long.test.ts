@@ -24,6 +24,7 @@ import { allKinds, assertChanges, assertReads } from "./stored-2b670db5.ts";
 import { assertFlowChanges, assertFlowReads, flowKeyspaces } from "./stored-4fffa1e9.ts";
 import { backupRevision, type ListedRow } from "./stored-5eab9d2.ts";
 import { assertSplitChanges, assertSplitReads } from "./stored-b7abc4ed.ts";
+import { assertRecordChanges, assertRecordReads, recordSample } from "./stored-be4df904.ts";
 import {
   assertArchiveContinues,
   resumeStoredStandby,
@@ -372,5 +373,40 @@ scenario("the exports of 4fffa1e9 are imported, and their jobs continue", async 
   await assertFlowReads(node, { hasLater: false });
   await assertFlowChanges(node);
 });
+
+for (const name of ["backup.tar", "archive"]) {
+  scopedTest(
+    `${name} of be4df904 is restored, and its jobs and streams continue`,
+    async (scope) => {
+      const directory = unpackStored(scope, "be4df904");
+      if (name === "archive") await kv(scope, "archive", "verify", join(directory, name));
+      const token = recordSample.tokens.admin;
+      const node = await restored(scope, join(directory, name), { token });
+      // Only the stored receipts keep the finished job of these files from returning.
+      const target = ["--endpoints", urlOfNode(node), "--token-file", tokenFileOf(scope, token)];
+      for (const keyspace of Object.keys(recordSample.keyspaces)) {
+        const file = join(directory, `inbox-${keyspace}.ndjson`);
+        await kv(scope, "import", file, "--if-absent", "--keyspace", keyspace, ...target);
+      }
+      await assertRecordReads(node, "copy");
+      await assertRecordChanges(node, "copy");
+    },
+  );
+}
+
+scopedTest(
+  "the exports of be4df904 are imported, and their jobs and streams continue",
+  async (scope) => {
+    const node = (await Cluster.start(scope, { size: 1 })).node(1);
+    const directory = unpackStored(scope, "be4df904");
+    await createKeyspaceAt(node, { name: "shop", replicas: 1, shards: 3 });
+    for (const name of Object.keys(recordSample.keyspaces)) {
+      const target = ["--endpoints", urlOfNode(node), "--keyspace", name];
+      await kv(scope, "import", join(directory, `${name}.ndjson`), ...target);
+    }
+    await assertRecordReads(node, "export");
+    await assertRecordChanges(node, "export");
+  },
+);
 
 test.run();

@@ -15,6 +15,7 @@ import { allKinds, assertChanges, assertReads } from "./stored-2b670db5.ts";
 import { assertFlowChanges, assertFlowReads } from "./stored-4fffa1e9.ts";
 import { stored, storedRows } from "./stored-5eab9d2.ts";
 import { assertSplitChanges, assertSplitReads } from "./stored-b7abc4ed.ts";
+import { assertRecordChanges, assertRecordReads, recordSample } from "./stored-be4df904.ts";
 import {
   assertKeyspaceChanges,
   assertKeyspaceReads,
@@ -157,5 +158,23 @@ scopedTest("the data directories of 4fffa1e9 open with everything in them", asyn
   await assertFlowChanges(cluster.node(2));
   await assertReplicasAgree(cluster);
 });
+
+for (const folder of ["kv-data", "held", "converting"] as const) {
+  scopedTest(`the nodes in ${folder} of be4df904 open with everything in them`, async (scope) => {
+    const token = folder === "kv-data" ? recordSample.tokens.admin : null;
+    const cluster = await openStored(scope, unpackStored(scope, "be4df904"), { token, folder });
+    if (cluster === null) return skipped(portsInUse);
+    await assertReplicasAgree(cluster);
+    for (const node of cluster.nodes) {
+      assert.is((await node.status()).mending, null, `node ${node.id}`);
+      await assertRecordReads(node, folder);
+    }
+    await until("no job is a key", commandMs, async () => {
+      return (await json(cluster.node(1), "/v1/kv?prefix=ticks/&count=true"))["count"] === 0;
+    });
+    await assertRecordChanges(cluster.node(2), folder);
+    await assertReplicasAgree(cluster);
+  });
+}
 
 test.run();

@@ -38,15 +38,22 @@ export async function claimBuiltInPorts(scope: Scope): Promise<boolean> {
   return true;
 }
 
+interface StoredOptions {
+  readonly token?: string | null;
+  readonly flags?: readonly string[];
+  /** The folder of the sample that has the nodes. */
+  readonly folder?: string;
+}
+
 /** Starts the three stored nodes. Null if their ports are in use. */
 export async function openStored(
   scope: Scope,
   directory: string,
-  { token = null, flags = [] }: { token?: string | null; flags?: readonly string[] } = {},
+  { token = null, flags = [], folder = "kv-data" }: StoredOptions = {},
 ): Promise<Cluster | null> {
   if (!(await claimBuiltInPorts(scope))) return null;
   const cluster = await Cluster.prepare(scope, { ports: builtInPorts, flags });
-  cluster.dataDirectory = join(directory, "kv-data");
+  cluster.dataDirectory = join(directory, folder);
   cluster.token = token;
   cluster.startAll();
   await cluster.whole();

@@ -11,6 +11,7 @@ import { freeMember } from "../node/shards/managed-nodes.ts";
 import { splitScene } from "../node/shards/split-scene.ts";
 import { flowReads } from "./stored-4fffa1e9.ts";
 import { splitReads } from "./stored-b7abc4ed.ts";
+import { recordReads } from "./stored-be4df904.ts";
 import { keyspaceSamples } from "./stored-keyspaces.ts";
 import { unpackStored } from "./stored-scene.ts";
 
@@ -35,6 +36,12 @@ const samples = [
     name: "backup.tar",
     counts: { default: 1, shop: 6 },
     reads: flowReads({ hasLater: false }),
+  } as const,
+  {
+    release: "be4df904",
+    name: "backup.tar",
+    counts: { default: 1, shop: 6 },
+    reads: recordReads("copy"),
   } as const,
 ];
 
