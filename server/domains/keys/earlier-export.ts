@@ -17,6 +17,7 @@ interface ListQuery {
   readonly prefix?: string | undefined;
   readonly cursor?: string | undefined;
   readonly limit?: number | undefined;
+  readonly revision?: number | undefined;
 }
 
 const ofExport: ReadonlySet<string> = new Set(["prefix", "cursor", "limit", "revision"]);
@@ -30,11 +31,12 @@ export const mayBeEarlierExport = (query: ListQuery, { headers }: RequestHead): 
 /** Null if the page leaves out nothing. */
 export async function incompleteExport(
   store: Pick<Store, "list">,
-  { prefix = "", cursor }: ListQuery,
+  { prefix = "", cursor, revision }: ListQuery,
 ): Promise<Failure | null> {
+  const page = { prefix, keysOnly: true, ...(revision !== undefined && { revision }) };
   const [keys, streams] = await Promise.all([
-    store.list({ prefix, after: cursor ?? null, limit: pageRows, keysOnly: true, withJobs: true }),
-    store.list({ prefix: streamRowsPrefix + prefix, limit: 1, keysOnly: true }),
+    store.list({ ...page, after: cursor ?? null, limit: pageRows, withJobs: true }),
+    store.list({ ...page, prefix: streamRowsPrefix + prefix, limit: 1 }),
   ]);
   if (!keys.ok) return keys;
   if (!streams.ok) return streams;
