@@ -52,7 +52,7 @@ const bench: Record<string, Program> = {
     command: ["bun", "test/bench/indexes/goals.ts"],
   },
   shrinking: {
-    summary: "requests and free space after a large deletion, beside 1.2.0; needs root",
+    summary: "requests and free space after a large deletion, beside 2.0.0; needs root",
     command: ["node", "test/bench/shrinking.ts"],
   },
   split: {

@@ -1,4 +1,4 @@
-/** Restores one archive with 1.4.0 and with this build, and compares what the kernel has counted for both. */
+/** Restores one archive with 2.0.0 and with this build, and compares what the kernel has counted for both. */
 
 import { spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";

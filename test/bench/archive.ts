@@ -1,10 +1,10 @@
 /**
  * `npm run bench -- archive`: one node, its archiver and an S3 server. The data grows in steps while the archiver runs, and
- * 1.4.0 and this build restore each step. Fails above the goals. The archiver: a lag of 2 s, an object a minute while idle, and
- * 200 MB. A restore: 1.2 times the time of 1.4.0, 300 MB, one copy of the data for each node and one more, and linear growth
+ * 2.0.0 and this build restore each step. Fails above the goals. The archiver: a lag of 2 s, an object a minute while idle, and
+ * 200 MB. A restore: 1.2 times the time of 2.0.0, 300 MB, one copy of the data for each node and one more, and linear growth
  * with a margin of a half.
  *
- * The lag and the idle archiver are measured beside a node of this build. The steps are written to a node of 1.4.0, because that
+ * The lag and the idle archiver are measured beside a node of this build. The steps are written to a node of 2.0.0, because that
  * version may not restore an archive of a later one.
  *
  *   --megabytes 100,300   the steps
@@ -95,13 +95,13 @@ async function measureRestore(): Promise<RestoreCost> {
   const point = await newestPoint(new Archive(openStore(location)));
   const baseMb = Number(point.shards[0]?.base.bytes) / 1e6;
   console.log(`restore from a base of ${baseMb.toFixed(0)} MB and the log after it`);
-  console.log(`  1.4.0: ${costText(released)}`);
+  console.log(`  2.0.0: ${costText(released)}`);
   show(
     `  this build: ${costText(own)}`,
     own.memoryMb <= 300 && own.writtenMb <= copiesMax * own.nodeMb,
   );
   const ratio = own.seconds / released.seconds;
-  show(`  ${ratio.toFixed(2)} of the time of 1.4.0`, ratio <= 1.2);
+  show(`  ${ratio.toFixed(2)} of the time of 2.0.0`, ratio <= 1.2);
   return own;
 }
 

@@ -1,11 +1,11 @@
 /**
- * `npm run bench -- shrinking`: what follows a large deletion, in this build and in 1.4.0.
+ * `npm run bench -- shrinking`: what follows a large deletion, in this build and in 2.0.0.
  *
  * | case | nodes | deletes | measures | goal |
  * |---|---|---|---|---|
  * | `cached` | one, in memory, no history | 7/8 of 2,000 MB | processor time of a lone put and get, after ÷ before | at most 2 |
  * | `cold` | three, on cold cloud disks | half of 320 MB | lone puts a second, after ÷ before | at least 0.7 |
- * | `full` | one, on a full disk in memory, no history | 3/4 of 400 MB | time until it accepts puts again | as in 1.4.0 |
+ * | `full` | one, on a full disk in memory, no history | 3/4 of 400 MB | time until it accepts puts again | as in 2.0.0 |
  *
  *     npm run bench -- shrinking --only cold --builds this --mb 100
  */
@@ -31,7 +31,7 @@ const { values: flags } = parseArgs({
   options: {
     /** A regular expression: only cases with such a name. */
     only: { type: "string", default: "" },
-    builds: { type: "string", default: "this,1.4.0" },
+    builds: { type: "string", default: "this,2.0.0" },
     /** The size of all values, in place of the size that each case has. */
     mb: { type: "string" },
     /** The length of each measurement. */
@@ -183,7 +183,7 @@ async function full(scope: Scope, form: ProgramForm, mb = 400): Promise<Figures>
 
 function formOf(scope: Scope, build: string): ProgramForm {
   if (build === "this") return "executable";
-  if (build !== "1.4.0") throw new Error("--builds must be this, 1.4.0, or both with a comma");
+  if (build !== "2.0.0") throw new Error("--builds must be this, 2.0.0, or both with a comma");
   buildReleased(scope, lastRelease);
   return lastRelease;
 }

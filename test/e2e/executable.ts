@@ -8,10 +8,10 @@ import { withoutAws } from "../harness/aws-environment.ts";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 
-/** The commit of 1.4.0. This version works with its nodes, clients and programs. Of earlier releases, only stored data counts. */
-export const lastRelease = "4fffa1e9";
-/** The commit of 1.3.0, the newest release whose nodes this version refuses. */
-export const earlierRelease = "b7abc4ed";
+/** The commit of 2.0.0. This version works with its nodes, clients and programs. Of earlier releases, only stored data counts. */
+export const lastRelease = "be4df904";
+/** The commit of 1.4.0, the newest release whose nodes this version refuses. */
+export const earlierRelease = "4fffa1e9";
 export type Release = typeof lastRelease | typeof earlierRelease;
 
 /** A release stands for its executable, which `test/released/history.ts` builds. */

@@ -13,7 +13,7 @@ import { shopOf } from "../node/service/coupon-shop.ts";
 import { failureLine } from "../node/service/scripted-objects.ts";
 import { checkOutReleased, whyNoHistory } from "./history.ts";
 
-scenario("a deleted field stays deleted after 1.4.0 has changed the object", async (scope) => {
+scenario("a deleted field stays deleted after 2.0.0 has changed the object", async (scope) => {
   const lack = whyNoHistory(lastRelease);
   if (lack !== null) return skipped(lack);
   const source = checkOutReleased(scope, lastRelease);

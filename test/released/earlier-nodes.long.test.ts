@@ -1,4 +1,4 @@
-/** Nodes of 1.3.0, and nodes of 1.4.0 that are held to it, are refused with a step, and each step of the manual works. */
+/** Nodes of 1.4.0, and nodes of 2.0.0 that are held to it, are refused with a step, and each step of the manual works. */
 
 import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -16,7 +16,7 @@ import { skipped } from "../harness/skipped.ts";
 import { assertSameDigest } from "./digest.ts";
 import { buildReleased, whyNoHistory } from "./history.ts";
 
-const hold = ["--features-of", "1.3.0"];
+const hold = ["--features-of", "1.4.0"];
 
 const clientOf = ({ running }: Cluster): Client =>
   connect(running.map(urlOfNode), { timeout: loadTimeoutMs });
@@ -35,9 +35,9 @@ function withCluster(
     for (const node of cluster.nodes) node.flags = flags;
     cluster.startAll();
     await cluster.whole();
-    await until("the features of 1.3.0 are enabled", formationMs, async () => {
+    await until("the features of 1.4.0 are enabled", formationMs, async () => {
       const states = await Promise.all(cluster.nodes.map((node) => node.status()));
-      return states.every(({ features }) => features?.includes("job-turns"));
+      return states.every(({ features }) => features?.includes("job-groups"));
     });
     await cluster.node(1).mustPut("before", "kept");
     await story(cluster, scope);
@@ -60,18 +60,18 @@ async function assertWrites(cluster: Cluster): Promise<void> {
   await kv.put("between", "restarts");
 }
 
-/** The old key is there, and a job with a group, which needs a feature of 1.4.0, is stored. */
+/** The old key is there, and a message of a stream, which needs a feature of 2.0.0, is stored. */
 async function assertServes(cluster: Cluster): Promise<void> {
   using kv = clientOf(cluster);
   assert.is((await kv.get("before"))?.text(), "kept");
-  await kv.jobs("new").add("job", { group: "g" });
+  await kv.stream("new").append("message");
 }
 
 async function assertWhole(scope: Scope, cluster: Cluster): Promise<void> {
   await cluster.whole();
-  await until("all nodes have the features of 1.4.0", formationMs, async () => {
+  await until("all nodes have the features of 2.0.0", formationMs, async () => {
     const states = await Promise.all(cluster.nodes.map((node) => node.status()));
-    return states.every(({ features }) => features?.includes("job-groups"));
+    return states.every(({ features }) => features?.includes("streams"));
   });
   await assertServes(cluster);
   await assertSameDigest(scope, cluster);
@@ -94,15 +94,15 @@ async function assertRefused(cluster: Cluster, step: RegExp): Promise<void> {
 
 const held = { release: lastRelease, flags: hold } as const;
 const heldStep =
-  /--features-of 1\.3\.0, .* back on node 1, and restart each node on 1\.4\.0 without the hold first/;
+  /--features-of 1\.4\.0, .* back on node 1, and end the hold by restarting each node on 2\.0\.0 without it first/;
 const earlierStep =
-  /before 1\.4\.0, .* back on node 1, and upgrade each node to 1\.4\.0 first; or stop all nodes/;
+  /before 2\.0\.0, .* back on node 1, and upgrade each node to 2\.0\.0 first; or stop all nodes/;
 
 for (const [name, nodes, step] of [
-  ["a held node of 1.4.0", held, heldStep],
-  ["a node of 1.3.0", { release: earlierRelease }, earlierStep],
+  ["a held node of 2.0.0", held, heldStep],
+  ["a node of 1.4.0", { release: earlierRelease }, earlierStep],
 ] as const) {
-  withCluster(`${name} is refused until it runs plain 1.4.0`, nodes, async (cluster, scope) => {
+  withCluster(`${name} is refused until it runs plain 2.0.0`, nodes, async (cluster, scope) => {
     await assertRefused(cluster, step);
     await restart(cluster.node(1), nodes.release, "flags" in nodes ? nodes.flags : []);
     for (const node of cluster.nodes) {
@@ -125,29 +125,17 @@ for (const [name, nodes, step] of [
   });
 }
 
-/** A program may write the rows of groups and steps by itself. Before their features, they are plain keys. */
-async function moveJobsWithLaterRows(kv: Client): Promise<void> {
-  const grouped = JSON.stringify({ attempt: 0, errorDetail: "x", group: "g", groupMax: 1 });
-  const parent = { queue: "steps", id: "a", link: "x", at: 0 };
-  const suspension = { sinceMs: 1, wakeAt: 1 };
-  const rows = {
-    "groups/job/a": "v",
-    "groups/job/b": "v",
-    "groups/due/00000000000001-a": grouped,
-    [`groups/due/_g.${"a".repeat(32)}.00000000000001-b`]: grouped,
-    "steps/job/a.steps000": '{"name":"s","at":0,"kind":"step"}\n',
-    "steps/job/a": "v",
-    "steps/due/00000000000001-a": JSON.stringify({
-      attempt: 0,
-      clearedLeases: 1,
-      suspension,
-      parent,
-    }),
-  };
-  for (const [key, value] of Object.entries(rows)) await kv.put(key, value);
-  for (const jobs of [kv.jobs("groups"), kv.jobs("steps")]) {
+/** Under the hold, each of these calls changes the keys of a job. One job is left in each queue. */
+async function moveJobs(kv: Client): Promise<void> {
+  for (const [queue, options] of [
+    ["plain", {}],
+    ["groups", { group: "g", groupMax: 1 }],
+  ] as const) {
+    const jobs = kv.jobs(queue);
+    await jobs.add("first", options);
     await (await jobs.take())?.fail();
     assert.is(await jobs.retryFailed(), 1);
+    await jobs.add("second", options);
     await (await jobs.take())?.finish();
   }
 }
@@ -160,7 +148,7 @@ withCluster(
     await cluster.node(3).stop();
     {
       using kv = clientOf(cluster);
-      await moveJobsWithLaterRows(kv);
+      await moveJobs(kv);
     }
     await cluster.stopAll();
     for (const id of [1, 3]) await restart(cluster.node(id), "executable");
@@ -169,11 +157,12 @@ withCluster(
     await assertWhole(scope, cluster);
     assert.is((await cluster.node(3).status()).firstLogIndex, 1, "node 3 has needed no snapshot");
     using kv = clientOf(cluster);
-    assert.equal(await Array.fromAsync(kv.keys({ prefix: "steps/" })), ["steps/job/a.steps000"]);
+    for (const queue of ["plain", "groups"])
+      assert.is((await kv.jobs(queue).take())?.text(), "second", queue);
   },
 );
 
-withCluster("a hold to 1.3.0 is rejected, and changes no file", held, async (cluster) => {
+withCluster("a hold to 1.4.0 is rejected, and changes no file", held, async (cluster) => {
   const node = cluster.node(1);
   await node.kill();
   const files = () =>
@@ -183,7 +172,7 @@ withCluster("a hold to 1.3.0 is rejected, and changes no file", held, async (clu
   const before = files();
   node.form = "executable";
   assert.is((await node.start().endsWithin(formationMs)).code, 2);
-  assert.match(node.process.stderr, /restart each node on 1\.4\.0 without the hold first/);
+  assert.match(node.process.stderr, /end the hold by restarting each node on 2\.0\.0/);
   assert.equal(files(), before);
 });
 

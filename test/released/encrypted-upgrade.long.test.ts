@@ -1,4 +1,4 @@
-/** Nodes of 1.4.0 and of this version, on each runtime, encrypt their connections to each other. */
+/** Nodes of 2.0.0 and of this version, on each runtime, encrypt their connections to each other. */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

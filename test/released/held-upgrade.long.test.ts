@@ -126,10 +126,9 @@ async function contentsOf(cluster: Cluster): Promise<Record<string, string>> {
 async function restoredContents(site: Site, source: string): Promise<Record<string, string>> {
   const restored = await Cluster.prepare(site.scope, { size: 1, forms: [site.release] });
   restored.token = site.cluster.token;
-  const flag = site.commands.form === site.release ? "" : " --keep-tokens";
   await mustRun(
     site.commands,
-    `restore ${source}${flag} --data-dir ${restored.dataDirectory} --cluster ${restored.spec}`,
+    `restore ${source} --keep-tokens --data-dir ${restored.dataDirectory} --cluster ${restored.spec}`,
   );
   restored.startAll();
   await restored.whole();
@@ -150,7 +149,7 @@ async function untilArchived({ cluster, commands }: Site): Promise<void> {
 /** The load never changes or deletes these keys. */
 const isLasting = (name: string): boolean => / (?:held-|large-|.*ledger)/.test(name);
 
-const version = "1.4.0";
+const version = "2.0.0";
 
 scopedTest(
   `all nodes are upgraded with a hold under load, and go back to ${version}`,

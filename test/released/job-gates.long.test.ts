@@ -1,4 +1,4 @@
-/** The limit on taken jobs and `overlap: false`, with clients of 1.4.0. */
+/** The limit on taken jobs and `overlap: false`, with clients of 2.0.0. */
 
 import { join } from "node:path";
 import * as assert from "uvu/assert";
@@ -29,7 +29,7 @@ async function mostAtOnce(lab: Lab, queue: string, connect: () => Client): Promi
 }
 
 scopedTest(
-  "workers of 1.4.0 obey the concurrency and a schedule without overlap",
+  "workers of 2.0.0 obey the concurrency and a schedule without overlap",
   async (scope) => {
     const reason = whyNoHistory(lastRelease);
     if (reason !== null) return skipped(reason);

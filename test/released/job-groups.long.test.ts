@@ -27,7 +27,7 @@ def handle(job):
     if job.attempt == 1: raise Exception("503")
 Client(${JSON.stringify(endpoints)}).work("q", handle)`;
 
-scopedTest("workers of 1.4.0, Python and the shell keep the order of a group", async (scope) => {
+scopedTest("workers of 2.0.0, Python and the shell keep the order of a group", async (scope) => {
   const reason = whyNoHistory(lastRelease);
   if (reason !== null) return skipped(reason);
   const cluster = await Cluster.start(scope, { size: 1 });

@@ -23,7 +23,7 @@ from worker import Client
 Client(${JSON.stringify(endpoints)}).work("python", lambda job: 10 // int(job.value))`;
 
 scopedTest(
-  "workers of 1.4.0 and Python run children, but get no job with new records",
+  "workers of 2.0.0 and Python run children, and the former continue a job of this version",
   async (scope) => {
     const reason = whyNoHistory(lastRelease);
     if (reason !== null) return skipped(reason);
@@ -58,14 +58,13 @@ scopedTest(
     await Promise.all([worker.stop(), ofOld.stop(), python.kill()]);
 
     await jobs.signal("j", "go");
-    const tooOld = startWorker(old.jobs("q"), () => "old");
-    await until("the job is withheld", waitMs, async () =>
-      (await jobs.get("j"))?.error?.includes("waits for a worker of 2.0"),
-    );
-    await tooOld.stop();
-    const newer = startWorker(jobs, (job) => job.attempt);
-    assert.is(await jobs.result("j"), 1);
-    await newer.stop();
+    const older = startWorker(old.jobs("q"), async (job) => {
+      const children = await job.children("old", old.jobs("old"), ["2", "0"], { retry: [] });
+      await job.waitFor("go", { timeout: "1d" });
+      return [job.attempt, ...children.map(({ status }) => status)];
+    });
+    assert.equal(await jobs.result("j"), [1, "fulfilled", "rejected"]);
+    await older.stop();
     const keys = await Array.fromAsync(kv.keys({ prefix: "q/" }));
     assert.not.match(keys.join(), ".steps");
   },
@@ -75,7 +74,7 @@ const long = { timeout: "1d" };
 const mark = (job: ResumableJob, name: string) =>
   job.step(name, (txn) => txn.do({ op: "incr", key: `done/${job.id}/${name}` }));
 
-/** Parts of handlers that 1.4.0 runs rightly. `gate` tells them apart from their earlier rounds. */
+/** Parts of handlers. `gate` tells them apart from their earlier rounds. */
 const parts: Record<string, (job: ResumableJob, gate: string, kv: Client) => Promise<unknown>> = {
   async sequence(job, gate, kv) {
     await job.sleep(`${gate} sleep`, 50);
@@ -85,7 +84,6 @@ const parts: Record<string, (job: ResumableJob, gate: string, kv: Client) => Pro
   parallel: (job, gate) => Promise.all([mark(job, `${gate} a`), job.sleep(`${gate} b`, 50)]),
   nested: (job, gate) =>
     job.step(`${gate} outer`, async () => {
-      if (gate !== "ended") await job.sleep(`${gate} sleep`, 50);
       await mark(job, `${gate} inner`);
     }),
   async race(job, gate) {
@@ -105,7 +103,7 @@ scopedTest(
     buildReleased(scope, lastRelease);
     const cluster = await Cluster.prepare(scope, { size: 1, forms: [lastRelease] });
     const node = cluster.node(1);
-    node.environment["KV_FEATURES_OF"] = "1.4.0";
+    node.environment["KV_FEATURES_OF"] = "2.0.0";
     node.start();
     await cluster.whole();
     const library = await import(join(checkOutReleased(scope, lastRelease), "client/client.ts"));
@@ -132,7 +130,7 @@ scopedTest(
         await replaceNode(cluster, 1, client === old ? lastRelease : "executable");
       if (gate === "ended")
         await until("the hold ends", waitMs, async () =>
-          (await node.status()).features?.includes("job-records"),
+          (await node.status()).features?.includes("release-3"),
         );
       const worker = startWorker(client.jobs("q"), handlerOf(client), { concurrency: 4 });
       const child = startWorker(kv.jobs("parts"), () => {});

@@ -1,10 +1,11 @@
-/** A long queue of 1.4.0 goes through a rolling upgrade and its migration, while leaders are killed. */
+/** A long queue of 1.4.0 is converted after a stop of all nodes, while a worker runs and leaders are killed. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, type Client } from "../../client/client.ts";
 import { textOf } from "../../client/values/bytes.ts";
-import { lastRelease } from "../e2e/executable.ts";
+import { must } from "../../server/base/assert.ts";
+import { earlierRelease } from "../e2e/executable.ts";
 import { scopedTest } from "../e2e/scope.ts";
 import { urlOfNode } from "../e2e/standby-scene.ts";
 import { until } from "../e2e/wait.ts";
@@ -12,7 +13,7 @@ import { skipped } from "../harness/skipped.ts";
 import { leftOfQueue } from "../lab/left-of-queue.ts";
 import { assertSameDigest } from "./digest.ts";
 import { whyNoHistory } from "./history.ts";
-import { replaceNode, startReleased } from "./upgrade.ts";
+import { startReleased } from "./upgrade.ts";
 
 const [jobCount, jobsPerAdd] = [100_000, 50];
 const patienceMs = 300_000;
@@ -54,11 +55,13 @@ async function exchange(kv: Client, finish: readonly string[], take: number): Pr
 const keysOfJobs = (kv: Client): Promise<number> => kv.count({ prefix: "mail/job/" });
 
 scopedTest("100,000 jobs run once and in their order through an upgrade", async (scope) => {
-  const released = await startReleased(scope, lastRelease);
-  if (released === null) return skipped(whyNoHistory(lastRelease) ?? "");
-  const { cluster } = released;
-  using kv = connect(cluster.nodes.map(urlOfNode), { timeout: patienceMs });
-  await fill(kv, "mail", jobCount);
+  const released = await startReleased(scope, earlierRelease);
+  if (released === null) return skipped(whyNoHistory(earlierRelease) ?? "");
+  const { cluster, modules } = released;
+  const endpoints = cluster.nodes.map(urlOfNode);
+  using kv = connect(endpoints, { timeout: patienceMs });
+  using old = must(modules[0], "the released client").connect(endpoints, { timeout: patienceMs });
+  await fill(old, "mail", jobCount);
 
   const runs: number[] = [];
   /** Each stage runs only some further jobs, so that most jobs wait for the migration. */
@@ -81,14 +84,13 @@ scopedTest("100,000 jobs run once and in their order through an upgrade", async 
     await cluster.whole(patienceMs);
   }
 
-  for (const id of [1, 2]) {
-    await workUntil(runs.length + 3_000, () => replaceNode(cluster, id, "executable"));
-    await workUntil(runs.length + 3_000, killLeader);
-  }
+  await workUntil(3_000);
   const waiting = await keysOfJobs(kv);
   assert.is(waiting, jobCount - runs.length);
+  await cluster.stopAll();
+  for (const node of cluster.nodes) node.form = "executable";
+  cluster.startAll();
   await workUntil(runs.length + 3_000, async () => {
-    await replaceNode(cluster, 3, "executable");
     await until("the migration begins", patienceMs, async () => {
       return (await keysOfJobs(kv)) < waiting - 5_000;
     });

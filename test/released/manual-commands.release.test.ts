@@ -1,4 +1,4 @@
-/** The commands in the manual of 1.4.0 work with the executable of this version. */
+/** The commands in the manual of 2.0.0 work with the executable of this version. */
 
 import { spawnSync } from "node:child_process";
 import { test } from "uvu";

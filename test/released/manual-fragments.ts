@@ -1,4 +1,4 @@
-/** Programs around those examples of the manual of 1.4.0 that are parts of a program, or that need another file or runtime. */
+/** Programs around those examples of the manual of 2.0.0 that are parts of a program, or that need another file or runtime. */
 
 import { join } from "node:path";
 import { root } from "../e2e/executable.ts";
@@ -199,18 +199,6 @@ export function fragmentPrograms(
         setInterval(() => {}, 60_000);`,
       prints: ["0"],
     },
-    "repair.ts": {
-      code: `import assert from "node:assert";
-        import { connect, json } from "kv/client";
-        import { z } from "zod";
-        const kv = connect("localhost:8001", { edition: 2027 });
-        const User = z.object({ email: z.string().toLowerCase() });
-        await kv.put("user/1", '{"email":"Ada@Example.org","plan":"team"}');
-        ${example("indexes-typescript-1")}
-        console.log((await kv.get("user/1"))?.text());`,
-      prints: ['{"email":"ada@example.org","plan":"team"}'],
-      cluster: "running",
-    },
     "proxied.mjs": {
       code: `${client}
         ${example("deployment-js-1").replace("https://kv.example.org", "http://localhost:8001")}
@@ -242,6 +230,24 @@ export function fragmentPrograms(
       command: deno,
     },
     "deno-package.mjs": { code: example("deno-kv-js-2"), prints: ["true"], cluster: "running" },
+    "reply.mjs": {
+      code: `${outside}
+        const replyIdOfUser = async () => "7";
+        ${example("streams-js-1")}
+        ${example("streams-js-2")}
+        const reply = kv.stream("replies/7");
+        await reply.append("It is 42.");
+        await reply.close();
+        const { createServer } = await import("node:http");
+        const server = createServer(async ({ url, headers }, out) => {
+          const response = await GET(new Request("http://127.0.0.1" + url, { headers }));
+          out.writeHead(response.status, Object.fromEntries(response.headers)).end(await response.text());
+        }).listen(0, "127.0.0.1", () => follow("http://127.0.0.1:" + server.address().port, { append: console.log }));`,
+      prints: ["It is 42."],
+      cluster: "running",
+      command: ["node", "--experimental-eventsource"],
+    },
+    "producer.mjs": { code: example("streams-js-3"), prints: ["{ n: 1 }"], cluster: "running" },
     "payments.py": {
       code: example("languages-python-1"),
       prints: ["250"],

@@ -1,5 +1,5 @@
 /**
- * The code in the manual of 1.4.0 compiles and runs with the package of this version. `programs.long.test.ts` runs the
+ * The code in the manual of 2.0.0 compiles and runs with the package of this version. `programs.long.test.ts` runs the
  * whole programs in the language `ts`, and `manual-commands.release.test.ts` the commands.
  */
 
@@ -15,6 +15,7 @@ import { finish, mustRun, packedArchive, toolsEnvironment, typeChecker } from ".
 import { KvProcess } from "../e2e/process.ts";
 import { aimed, libraries } from "../e2e/readme-programs.ts";
 import { Scope, shared } from "../e2e/scope.ts";
+import { toolModules } from "../e2e/streams/packages.ts";
 import { followTutorial, tutorialBlocks } from "../e2e/tutorial.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
@@ -34,6 +35,7 @@ const packages = shared(async (scope) => {
   symlinkSync("../kv/cmd/bin.js", join(directory, ".bin/kv"));
   for (const name of [...libraries, "@types"])
     symlinkSync(join(root, "node_modules", name), join(directory, name));
+  symlinkSync(join(toolModules, "@durable-streams"), join(directory, "@durable-streams"));
   return directory;
 });
 
@@ -57,12 +59,12 @@ function fragmentsOf(manual: string, used = new Set<string>()): [string, Fragmen
 }
 
 manualTest(
-  "each example of 1.4.0 is run, or the manual of this version has it too",
+  "each example of 2.0.0 is run, or the manual of this version has it too",
   (_, manual) => {
     const used = new Set<string>();
     fragmentsOf(manual, used);
-    // These need Go or generated clients, and `test/e2e/languages` runs them.
-    const { text } = pageAt("docs/use/languages.md");
+    // These need Go, generated clients or packages of Python. `test/e2e/languages` and `test/e2e/streams` run them.
+    const text = ["languages", "streams"].map((name) => pageAt(`docs/use/${name}.md`).text).join();
     const others = ["ts", "console", "sh", "text", "json", "yaml", "haproxy", "nginx"];
     const left = examplesIn(manual).filter(
       ({ name, language, code }) =>
@@ -76,9 +78,6 @@ manualTest(
     assert.equal(left, []);
   },
 );
-
-/** This example uses the result of `get` without a check, which the types of 1.4.0 reject too. */
-const releasedError = "security-ts-1.ts(12,13): error TS2532";
 
 manualTest("the TypeScript of the manual and of `examples` compiles", async (scope, manual) => {
   const examples = examplesIn(manual);
@@ -105,11 +104,7 @@ manualTest("the TypeScript of the manual and of `examples` compiles", async (sco
     ...["--skipLibCheck", "--pretty", "false", "--module", "nodenext", "--target", "esnext"],
     ...["--types", "node", ...files],
   ]);
-  const errors = output.split(/\n(?! )/).filter((line) => line !== "");
-  assert.equal(
-    errors.filter((line) => !line.startsWith(releasedError)),
-    [],
-  );
+  assert.is(output, "");
 });
 
 /** Runs one of the programs until it has printed its lines, or has ended. */

@@ -1,4 +1,4 @@
-/** The examples in the user manual of 1.4.0, and the steps of the changelog that some of them need. */
+/** The examples in the user manual of 2.0.0, and the steps of the changelog that some of them need. */
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
@@ -19,32 +19,7 @@ interface IntendedBreak {
   readonly to: string;
 }
 
-const intendedBreaks: readonly IntendedBreak[] = [
-  {
-    page: "docs/operate/security.md",
-    why: "a closed cluster stays closed, and no admin is locked out by mistake",
-    from: "revoke ops --token-file ops-token > /dev/null\nwarning: the cluster is open: a request without a token has all rights",
-    to: "revoke ops --force --token-file ops-token > /dev/null",
-  },
-  {
-    page: "docs/use/import-export.md",
-    why: "An import knows by the boundaries whether an export is whole.",
-    from: '"Ada","contentType":"text/plain; charset=utf-8"}',
-    to: '"Ada","contentType":"text/plain; charset=utf-8","kvExportStart":{},"kvExportEnd":{"keys":1}}',
-  },
-  {
-    page: "docs/use/import-export.md",
-    why: "A file with a wrong line changes nothing.",
-    from: "1 key before it was imported; continue with --from-line 2",
-    to: "nothing was imported",
-  },
-  {
-    page: "docs/operate/shards.md",
-    why: "An import knows by the boundaries whether an export is whole.",
-    from: "//g; s/(due",
-    to: '//g; s/,"kvExport.*/}/; s/(due',
-  },
-];
+const intendedBreaks: readonly IntendedBreak[] = [];
 
 /** Returns a directory with the pages for users, after the steps of the intended breaks. */
 function writeManual(scope: Scope): string {

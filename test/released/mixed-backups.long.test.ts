@@ -1,4 +1,4 @@
-/** Backups whose parts come from nodes of this version and of 1.4.0. */
+/** Backups whose parts come from nodes of this version and of 2.0.0. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,7 +1,7 @@
 /**
- * The programs of the manual of 1.4.0 run on nodes of this version: with the released client, as they
+ * The programs of the manual of 2.0.0 run on nodes of this version: with the released client, as they
  * were installed, and with the client of this version, as after an update. That client also runs them on
- * nodes of 1.4.0, because programs may be updated before their cluster.
+ * nodes of 2.0.0, because programs may be updated before their cluster.
  */
 
 import { test } from "uvu";
@@ -18,21 +18,21 @@ const programsWithNodes = (manual: string) =>
     ({ code }) => !code.includes('from "kv/testing"') || /\bconnect\(|localhost/.test(code),
   );
 
-manualTest("the programs of 1.4.0 run with this version", async (scope, manual) => {
+manualTest("the programs of 2.0.0 run with this version", async (scope, manual) => {
   const programs = readmePrograms("ts", manual);
   assert.ok(programs.length > 50);
   const { nodes } = await Cluster.start(scope);
   await assertPrograms(scope, programs, { runtime: "bun", nodes });
 });
 
-manualTest("the programs of 1.4.0 run with its client on nodes of this version", async (scope) => {
+manualTest("the programs of 2.0.0 run with its client on nodes of this version", async (scope) => {
   const project = checkOutReleased(scope, lastRelease);
   const { nodes } = await Cluster.start(scope);
   await assertPrograms(scope, programsWithNodes(project), { runtime: "bun", nodes, project });
 });
 
 manualTest(
-  "the programs of 1.4.0 run with this client on nodes of 1.4.0",
+  "the programs of 2.0.0 run with this client on nodes of 2.0.0",
   async (scope, manual) => {
     buildReleased(scope, lastRelease);
     const { nodes } = await Cluster.start(scope, {

@@ -1,4 +1,4 @@
-/** Workers of this version, of 1.4.0 and of Python share a queue on real nodes. */
+/** Workers of this version, of 2.0.0 and of Python share a queue on real nodes. */
 
 import { join } from "node:path";
 import { test } from "uvu";

@@ -1,5 +1,5 @@
 /**
- * The data of each release gets the features of 1.4.0 at the same index on all replicas: with a node that returns later, and after a
+ * The data of each release gets the features of 2.0.0 at the same index on all replicas: with a node that returns later, and after a
  * restore. A standby serves reads without these features.
  */
 
@@ -18,6 +18,7 @@ import { allKinds, assertChanges, assertReads } from "./stored-2b670db5.ts";
 import { assertFlowChanges, assertFlowReads } from "./stored-4fffa1e9.ts";
 import { backupRevision } from "./stored-5eab9d2.ts";
 import { assertSplitChanges, assertSplitReads } from "./stored-b7abc4ed.ts";
+import { assertRecordChanges, assertRecordReads } from "./stored-be4df904.ts";
 import { assertKeyspaceChanges, assertKeyspaceReads, keyspaceSamples } from "./stored-keyspaces.ts";
 import { assertValues } from "./stored-samples.ts";
 import {
@@ -30,7 +31,9 @@ import {
 
 interface Sample {
   readonly release: string;
-  readonly backup: string;
+  /** Default: `kv-data`. */
+  readonly folder?: string;
+  readonly backup?: string;
   readonly token?: string;
   readonly flags?: readonly string[];
   /** `hasLater`: the data has the rows that were written after the backup. */
@@ -73,10 +76,16 @@ const samples: readonly Sample[] = [
     reads: (node, hasLater) => assertFlowReads(node, { hasLater }),
     changes: assertFlowChanges,
   },
+  {
+    release: "be4df904",
+    folder: "held",
+    reads: (node) => assertRecordReads(node, "held"),
+    changes: (node) => assertRecordChanges(node, "held"),
+  },
 ];
 
 /** The newest of the features that every cluster of this version has. */
-const newest = "step-records";
+const newest = "job-records";
 
 /** The status of each replica of the node. In the samples, every node has every shard. */
 async function replicasOf(node: ClusterNode) {
@@ -110,7 +119,7 @@ async function assertEqualHashes({ nodes }: Cluster): Promise<void> {
   for (const hashes of others) assert.equal(hashes, first);
 }
 
-/** A job with a group needs a feature that no release before 1.4.0 has. */
+/** A job with a group and a stream need features that the releases lack. */
 async function assertTakesWrites({ token }: Cluster, node: ClusterNode, keyspace = "default") {
   using kv = connect(urlOfNode(node), {
     keyspace,
@@ -121,6 +130,7 @@ async function assertTakesWrites({ token }: Cluster, node: ClusterNode, keyspace
   await jobs.add("new", { group: "g" });
   const job = await jobs.take();
   assert.equal([job?.text(), job?.group], ["new", "g"]);
+  await kv.stream("{upgraded}").append("new");
 }
 
 async function mustRun(scope: Scope, cluster: Cluster, line: string): Promise<string> {
@@ -129,11 +139,12 @@ async function mustRun(scope: Scope, cluster: Cluster, line: string): Promise<st
   return said;
 }
 
-for (const { release, backup, token = null, flags = [], reads, changes } of samples) {
+for (const sample of samples) {
+  const { release, folder = "kv-data", backup, token = null, flags = [], reads, changes } = sample;
   scopedTest(`two nodes of ${release} take writes, and the third catches up`, async (scope) => {
     if (!(await claimBuiltInPorts(scope))) return skipped(portsInUse);
     const cluster = await Cluster.prepare(scope, { ports: builtInPorts, flags });
-    cluster.dataDirectory = join(unpackStored(scope, release), "kv-data");
+    cluster.dataDirectory = join(unpackStored(scope, release), folder);
     cluster.token = token;
     const checked = await mustRun(scope, cluster, `check --data-dir ${cluster.dataDirectory}`);
     for (const id of [1, 3]) {
@@ -156,6 +167,7 @@ for (const { release, backup, token = null, flags = [], reads, changes } of samp
     await assertEqualHashes(cluster);
   });
 
+  if (backup === undefined) continue;
   scopedTest(`three nodes from a backup of ${release} take writes, and agree`, async (scope) => {
     const cluster = await Cluster.prepare(scope);
     const file = join(unpackStored(scope, release), backup);

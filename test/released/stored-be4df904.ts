@@ -216,8 +216,12 @@ async function assertOutputsEnd(kv: Client, prefix: string, after: string): Prom
   } finally {
     await worker.stop();
   }
-  const [batch] = await Array.fromAsync(replyTo("begun").read({ after }));
-  assert.equal([batch?.isRestart, batch?.messages], [true, ["why?"]]);
+  const batches = replyTo("begun").read({ after });
+  const [first] = await Array.fromAsync(batches, ({ isRestart, messages }) => [
+    isRestart,
+    messages,
+  ]);
+  assert.equal(first, [true, ["why?"]]);
   assert.equal(await messagesOf(kv, `${prefix}replies/fresh`, {}), ["how?"]);
   assert.is((await kv.get(`${prefix}count/begun/think`))?.text(), sample.stepCount);
 }

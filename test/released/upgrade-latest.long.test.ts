@@ -1,4 +1,4 @@
-/** A service of 1.4.0 is upgraded node by node. */
+/** A service of 2.0.0 is upgraded node by node. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -48,15 +48,6 @@ async function statusOf(
   return response.status;
 }
 
-/** A node of 1.4.0 does not know the parameter, and a new node waits for the feature. */
-async function assertNoUniqueIndex({ nodes }: Cluster): Promise<void> {
-  const statuses = await Promise.all(nodes.map((node) => statusOf(node, byEmail)));
-  assert.equal(
-    [...new Set(statuses)].sort((a, b) => a - b),
-    [400, 501],
-  );
-}
-
 async function assertUniqueIndexWorks(cluster: Cluster): Promise<void> {
   const first = cluster.node(1);
   assert.is(await statusOf(first, byEmail), 200);
@@ -73,7 +64,7 @@ async function assertUniqueIndexWorks(cluster: Cluster): Promise<void> {
 }
 
 scopedTest(
-  "a service of 1.4.0 is upgraded under load, and a node can go back meanwhile",
+  "a service of 2.0.0 is upgraded under load, and a node can go back meanwhile",
   async (scope) => {
     const scene = await startScene(scope, lastRelease);
     if (scene === null) return skipped(whyNoHistory(lastRelease) ?? "");
@@ -87,7 +78,7 @@ scopedTest(
       await assertDatesWork(scene);
       await assertIndexFollows(cluster, leader);
     }
-    await assertNoUniqueIndex(cluster);
+    await assertUniqueIndexWorks(cluster);
     for (const each of [standby, oldStandby]) await assertShardsCaughtUp(each, cluster);
     await oldStandby.stop();
     await forceSnapshot(cluster, cluster.node(2), cluster.node(3));
@@ -95,7 +86,6 @@ scopedTest(
     await whileServing(scope, scene, 9, [() => upgradeLastNode(scope, scene, 2)]);
     await assertDatesWork(scene);
     await assertIndexFollows(cluster, 3);
-    await assertUniqueIndexWorks(cluster);
     await cluster.assertSameState();
     await assertShardsCaughtUp(standby, cluster);
   },

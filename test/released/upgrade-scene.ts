@@ -15,7 +15,7 @@ import { UpgradeClient } from "./upgrade-client.ts";
 import { objectsKeyspace, objectsLayout, TallyCaller, tallyService } from "./upgrade-service.ts";
 import { lead, prepareReleased, type Released, replaceNode, underLoad } from "./upgrade.ts";
 
-/** The features that 1.4.0 lacks. */
+/** The features that 2.0.0 lacks. */
 export const newFeatures = knownFeatures
   .filter((name) => !releasedFeatures.includes(name))
   .toSorted();
@@ -78,7 +78,7 @@ export async function assertFollows(standby: ClusterNode, cluster: Cluster): Pro
   }
 }
 
-/** Each replica has exactly these of the features that 1.4.0 lacks. */
+/** Each replica has exactly these of the features that 2.0.0 lacks. */
 export async function assertNewFeatures(
   { nodes }: Cluster,
   expected: readonly string[],

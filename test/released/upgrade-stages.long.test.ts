@@ -1,5 +1,5 @@
 /**
- * A service of 1.4.0 with keyspaces and standbys is upgraded under load, by the steps of `docs/operate/upgrades.md`. The
+ * A service of 2.0.0 with keyspaces and standbys is upgraded under load, by the steps of `docs/operate/upgrades.md`. The
  * stages use one cluster, each as the stage before has left it.
  */
 

@@ -55,10 +55,7 @@ export class Deployment {
     const tls = ["--tls-cert", this.certificateFile, "--tls-key", this.keyFile];
     const flags = [...tls, "--secret-file", this.#secretFile];
     const cluster = await BenchCluster.start(3, flags, version.executable, (shared, spec) => {
-      // 1.4.0 keeps the tokens without that flag.
-      const help = execFileSync(version.executable, ["restore", "--help"], { encoding: "utf8" });
-      const keep = /--keep-tokens/.exec(help) ?? [];
-      const words = ["restore", file, ...keep, "--cluster", spec, "--data-dir", shared];
+      const words = ["restore", file, "--keep-tokens", "--cluster", spec, "--data-dir", shared];
       execFileSync(version.executable, words, { stdio: "pipe" });
       for (const [at, directory] of directories.entries()) {
         const node = `node-${at + 1}`;

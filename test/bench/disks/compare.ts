@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- disks`: three nodes, each on a disk of its own with reads of 1 ms and syncs of 2 ms. `cases.ts` has the cases.
  *
- *     npm run bench -- disks --etcd /opt/etcd/etcd --beside ./kv-1.4.0 --stores /var/tmp/kv-stores
+ *     npm run bench -- disks --etcd /opt/etcd/etcd --beside ./kv-2.0.0 --stores /var/tmp/kv-stores
  *     npm run bench -- disks --keys 60000 --only cold-gets
  *
  * The keys are written once, to an image of a disk. Each cluster starts on three new disks with that image, and only one cluster runs

@@ -1,4 +1,4 @@
-/** The chart and its rendered file take over a cluster of 1.4.0 that has the manifest in the manual of 1.3.0, while one pod is down. An installation from the chart of 1.4.0 is upgraded, and moves to HTTPS only when asked. */
+/** The chart and its rendered file take over a cluster of 2.0.0 that has the manifest in the manual of 1.3.0, while one pod is down. An installation from the chart of 2.0.0 is upgraded, and moves to HTTPS only when asked. */
 
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -18,9 +18,13 @@ import { repository, Site, startKubernetes, stepMs, kubernetesSteps } from "./si
 const oldPage = spawnSync("git", ["show", "b7abc4ed:docs/operate/deployment.md"], { cwd: root });
 const [, oldManifest = ""] = /```yaml\n([^`]*)/.exec(String(oldPage.stdout)) ?? [];
 
+/** The upgrade to 2.0.0 has needed this setting. */
+const withPlainHttp = (manifest: string): string =>
+  manifest.replace(/^( *)- name: KV_CLUSTER$/m, '$1- { name: KV_NO_TLS, value: "1" }\n$&');
+
 /** Returns the ids of the pods. */
 async function startOld(site: Site): Promise<string[]> {
-  writeFileSync(join(site.shell.directory, "kv.yaml"), oldManifest);
+  writeFileSync(join(site.shell.directory, "kv.yaml"), withPlainHttp(oldManifest));
   await site.shell.run(`
     kubectl create secret generic kv --from-file=secret=secret
     kubectl apply -f kv.yaml
@@ -55,15 +59,15 @@ async function withHelm(site: Site): Promise<void> {
   assert.is(await site.shell.run("kubectl get secrets --output name"), "secret/kv");
   await site.shell.run(`${adopt} --dry-run=server --set storage.size=10240Mi`);
   await site.shell.run(`
-    printf '%s\\n' 'featuresOf: 1.4.0' 'tls: { disabled: true }' > kv-values.yaml
+    printf '%s\\n' 'featuresOf: 2.0.0' 'tls: { disabled: true }' > kv-values.yaml
     ${kubernetesSteps("--take-ownership").replace(/^sh .*/m, "")}`);
   await finishAdoption(site, before);
   // The hold has kept the way back.
   await site.shell.run(
-    "helm upgrade kv deploy/chart --values kv-values.yaml --set image.tag=1.4.0",
+    "helm upgrade kv deploy/chart --values kv-values.yaml --set image.tag=2.0.0",
   );
   await site.replacePods();
-  assert.match(await site.kv("--version"), "kv/1.4.0");
+  assert.match(await site.kv("--version"), "kv/2.0.0");
   await site.assertSound();
 }
 
@@ -80,7 +84,7 @@ async function withOldChart(site: Site): Promise<void> {
     git -C ${root} archive --prefix old/ ${lastRelease}:deploy/chart | tar -x
     kubectl create secret generic kv --from-file=secret=secret
     echo 'storage: { size: 1.2Ti }' > kv-values.yaml
-    helm install kv old --values kv-values.yaml`);
+    helm install kv old --values kv-values.yaml --set tls.disabled=true`);
   await site.replacePods();
   await site.makeToken();
   site.startWrites();
@@ -120,7 +124,7 @@ scopedTest(
     if (lacking !== null) return skipped(lacking);
     buildReleased(scope, lastRelease);
     const plane = await startKubernetes(scope);
-    for (const tag of ["latest", "1.4.0"])
+    for (const tag of ["latest", "2.0.0"])
       addImage(`${repository}:${tag}`, releasedExecutable(lastRelease));
     for (const story of [withOldChart, withHelm, withRenderedFile, withOldManifest]) {
       console.log(`story: ${story.name}`);

@@ -118,8 +118,10 @@ async function upgradedProject(scope: Scope): Promise<void> {
   const project = new ComposeProject(shell, await Network.create(scope, 4));
   addImage("kv", releasedExecutable(lastRelease));
   await shell.run(`
-    git -C ${root} archive ${lastRelease} deploy/compose.yaml | tar -x
+    git -C ${root} archive ${lastRelease} deploy | tar -x
     echo KV_SECRET=$(openssl rand -hex 16) > deploy/.env`);
+  await shell.fails(resolveFile, /CLUSTER_SCHEME=http to keep/);
+  await shell.run("echo CLUSTER_SCHEME=http >> deploy/.env");
   for (const name of names) await project.up(name);
   for (const name of names) await project.untilHealthy(name);
   shell.variables["KV_TOKEN"] = await shell.run(
@@ -139,8 +141,7 @@ async function upgradedProject(scope: Scope): Promise<void> {
   })();
   try {
     addImage("kv", executable);
-    await shell.fails(`${copyFiles}; ${resolveFile}`, /CLUSTER_SCHEME=http to keep/);
-    await shell.run("echo CLUSTER_SCHEME=http >> deploy/.env");
+    await shell.run(copyFiles);
     for (const name of names) {
       await project.up(name);
       await project.untilHealthy(name);

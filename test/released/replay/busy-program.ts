@@ -4,18 +4,19 @@ import { json, type Client, type ResumableJob } from "../../../client/client.ts"
 import type { Lab } from "../../../lab/simulate.ts";
 import { startWorker } from "../../lab/job-scene.ts";
 
-const callCount = 900;
+/** A `Lab`, or the same for real nodes. */
+export type Surroundings = Pick<Lab, "kv" | "now" | "random" | "sleep">;
 
 class BusyProgram {
-  readonly #lab: Lab;
+  readonly #lab: Surroundings;
   readonly #kv: Client;
 
-  constructor(lab: Lab) {
+  constructor(lab: Surroundings) {
     this.#lab = lab;
     this.#kv = lab.kv;
   }
 
-  async run(): Promise<void> {
+  async run(callCount: number): Promise<void> {
     const workers = [
       startWorker(this.#kv.jobs("flows"), (job) => this.#flow(job), { concurrency: 4 }),
       startWorker(this.#kv.jobs("parts", json<string>()), (job) => this.#part(job)),
@@ -27,7 +28,6 @@ class BusyProgram {
       await this.#lab.sleep(this.#pick(["1ms", "20ms", "200ms"]));
     }
     await Promise.all(workers.map(({ stop }) => stop()));
-    await this.#lab.skip("2d");
   }
 
   #pick<const T>(from: readonly T[]): T {
@@ -128,4 +128,5 @@ class BusyProgram {
   }
 }
 
-export const busyProgram = (lab: Lab): Promise<void> => new BusyProgram(lab).run();
+export const busyProgram = (lab: Surroundings, callCount: number): Promise<void> =>
+  new BusyProgram(lab).run(callCount);

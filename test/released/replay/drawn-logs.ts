@@ -35,7 +35,10 @@ async function logOfProgram(): Promise<Log> {
     return apply.call(this, entry);
   };
   try {
-    await simulate({ nodes: 1, seeds: 1 }, busyProgram);
+    await simulate({ nodes: 1, seeds: 1 }, async (lab) => {
+      await busyProgram(lab, 900);
+      await lab.skip("2d");
+    });
   } finally {
     SimMachine.prototype.apply = apply;
   }
