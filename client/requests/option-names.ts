@@ -232,6 +232,7 @@ export const checkedMethods = {
   "stream.read": reads([...call, "after", "live", "level", "maxStale"]),
   "series.get": reads([...read, ...timesOfSeries, "points"]),
   "the selection of series.get": reads(["prefix"]),
+  "the selection of series.list": reads(["prefix"]),
   "series.list": reads(read),
   "series.levels": reads(read),
   "objects.list": reads([...call, "after", "limit"]),

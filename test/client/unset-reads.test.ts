@@ -78,6 +78,13 @@ for (const [name, read] of Object.entries(prefixReads)) {
   });
 }
 
+story("series reject a prefix that is not set", async (kv) => {
+  await assertRejected(() => kv.series.list(undefined as never).toArray(), "prefix");
+  await assertRejected(() => kv.series.get({ prefix: undefined as never }), "prefix");
+  assert.equal([await kv.series.list().toArray(), await kv.series.list("").toArray()], [[], []]);
+  assert.equal((await kv.series.get({ prefix: "cpu/" })).series, {});
+});
+
 story("an adapter and the changes of objects reject a choice that is not set", async (kv) => {
   await assertRejected(() => keyvStore(kv, { prefix: undefined as never }), "prefix");
   await assertRejected(() => checkOptions("changes", { id: undefined }), "id");
