@@ -9,6 +9,7 @@
  *
  *   1. The compiler checks the fields and the values (`field-types.ts`).
  *   2. The call turns its selection into parameters at once (`index-parameters.ts`).
+ *      With a schema, an equality may have several spellings (`spellings.ts`), whose pages are merged (`merged-pages.ts`).
  *   3. It waits for the client's earlier writes under the prefix, and reads pages as a listing of keys does (`keys/listing.ts`).
  *   4. It skips the keys that it has yielded before (`repeated-keys.ts`).
  *   5. A *view* turns each entry into an item: a typed entry, or the state of an object.
@@ -18,14 +19,18 @@ import { itemListing, type ItemListing } from "../requests/item-listing.ts";
 import { deletePages, type DeletedMatches } from "../keys/delete-listed.ts";
 import type { KeyCalls } from "../keys/key-calls.ts";
 import {
+  checkListLimit,
   OldestRevisions,
   pagesOf,
   revisionProperties,
   type ListSource,
   type Page,
+  type PageOptions,
+  type RowFilter,
 } from "../keys/listing.ts";
 import { plainView } from "../keys/transaction.ts";
 import { listingOfTx, type TxListOptions, type TxSource } from "../keys/tx.ts";
+import type { TxListing } from "../keys/tx-reads.ts";
 import { abortedBy } from "../requests/limit.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import {
@@ -51,17 +56,19 @@ import {
   fieldParameters,
 } from "./index-parameters.ts";
 import type { GivenSelection, IndexDefinition } from "./index-parameters.ts";
+import { mergedEntries, mergedPages, type MergeOrder } from "./merged-pages.ts";
 import { filterOfRepeats } from "./repeated-keys.ts";
+import type { Speller } from "./spellings.ts";
 import { coveredEntries, firstMismatch, type FieldCheck } from "./stored-fields.ts";
 
 export interface IndexStatus extends IndexDefinition {
   /** `incomplete`: a shard lacks the index, because `create` or `drop` was interrupted. Repeat either. */
   readonly state: "building" | "ready" | "blocked" | "dropping" | "incomplete";
   /**
-   * The whole key at which a blocked build waits for the next `create`. `holder` is the key with equal values. Without
-   * `holder`, the value has too many elements or levels.
+   * The whole key at which a blocked build waits for the next `create`, or for the removal of either key. `holder` is the key with
+   * equal values. Without `holder`, the value has too many elements or levels. `inexact`: the two numbers are too large to compare.
    */
-  readonly blocked?: { readonly key: string; readonly holder?: string };
+  readonly blocked?: { readonly key: string; readonly holder?: string; readonly inexact?: boolean };
   /** The number of indexed keys, or of their elements in an index of an array. It may include keys that were just deleted. */
   readonly entries: number;
   /** The number of keys that are left out, because their values are not JSON objects. */
@@ -124,6 +131,8 @@ interface ClientDefinition extends IndexDefinition {
   readonly isOfObjects?: boolean;
   /** Undefined if reads return all fields as they are stored. */
   readonly check: FieldCheck | undefined;
+  /** Undefined if writes store all fields as they are given. */
+  readonly speller?: Speller | undefined;
 }
 
 /** Null leaves the entry out. */
@@ -131,6 +140,9 @@ type IndexView<Item> = (entry: Entry, options: CallOptions) => Item | Promise<It
 
 /** The pause between two looks at a build doubles from the first time to the second. */
 const [buildPauseMsMin, buildPauseMsMax] = [10, 1_000];
+
+/** A search for a sample (`spellings.ts`) reads at most this many keys. */
+const sampleKeysMax = 100;
 
 /** A query rejects with `not_found` if the index does not exist, and with `conflict` if it is not ready. */
 export class FieldIndex<Item, Values extends readonly unknown[] = readonly FieldValue[]> {
@@ -256,18 +268,25 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
   ): Promise<Item | undefined> {
     const given: GivenQuery = checkOptions("index.first", query ?? {});
     if (this.#definition.unique === true) checkNamesKey(given, "index.first");
-    const [source, call] = [this.#source(given), onlySignal(given)];
-    const page = { ...this.#pageOptions(given), limit: 1 };
+    const [asked, call] = [{ ...queryAtCall(given), limit: 1 }, onlySignal(given)];
     const ask = (read: RecencyOptions) =>
-      this.#port.keys.list({ ...page, ...onlySignal(read) }, source);
+      this.#pages({ ...asked, ...onlySignal(read) }, { once: false });
     const row = await firstLiveRow(this.#port, ask, recencyOf(given));
     return row && ((await this.#view(entryOfJson(row), call)) ?? undefined);
   }
 
   /** The nodes scan the selected entries, so the time grows with the result. It is exact only if no indexed field changes meanwhile. */
   async count(query?: IndexSelection<Values> & RecencyOptions): Promise<number> {
-    const given: GivenQuery = checkOptions("index.count", query ?? {});
-    return this.#port.keys.count(this.#keyRead(given), this.#source(given));
+    const given = queryAtCall(checkOptions("index.count", query ?? {}));
+    const counts: number[] = [];
+    for (const each of this.#definition.speller ? await this.#spelled(given) : [given])
+      counts.push(await this.#port.keys.count(this.#keyRead(each), this.#source(each)));
+    const hasArray = this.#definition.fields.some((field) => field.includes("[]"));
+    if (!hasArray || counts.filter(Boolean).length < 2) return counts.reduce((a, b) => a + b);
+    // An array may have several spellings, and its key counts once.
+    let count = 0;
+    for await (const { rows } of this.#pages(given, { once: false })) count += rows.length;
+    return count;
   }
 
   /**
@@ -295,25 +314,72 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
   }
 
   [listingOfTx](query: IndexSelection<Values> & TxListOptions): TxSource<Item> {
-    const given: GivenQuery = optionsAtCall(checkOptions("tx.list of an index", query));
+    const given = queryAtCall(checkOptions("tx.list of an index", query));
+    return {
+      ...this.#txListing(given),
+      txn: this.#port.keys.txn(plainView),
+      itemOf: (entry) => this.#view(entry, {}),
+      entries: async (list) => {
+        const lists: Entry[][] = [];
+        for (const each of await this.#spelled(given))
+          lists.push(await list(this.#txListing(each)));
+        const [only = [], other] = lists;
+        if (other === undefined) return only;
+        return mergedEntries(lists, this.#orderOf(given)).slice(0, given.limit);
+      },
+    };
+  }
+
+  #txListing(given: GivenQuery): TxListing {
     const source = this.#source(given);
     const { prefix = "", fields = "", cursor: _, ...asJson } = source.parameters;
     const parts = Object.entries(asJson).map(([name, json]) => [name, json && JSON.parse(json)]);
     const page = this.#pageOptions(given);
     return {
-      txn: this.#port.keys.txn(plainView),
       prefix,
       selection: { ...Object.fromEntries(parts), fields: fields.split(","), reverse: page.reverse },
       pages: (limit, call) => this.#port.keys.list({ ...page, limit, ...call }, source),
-      itemOf: (entry) => this.#view(entry, {}),
     };
   }
 
   #pages(query: GivenQuery, { keysOnly = false, once = query.once } = {}) {
     const filter =
       checkedFlag(once, "once") === false ? undefined : filterOfRepeats(this.#definition);
-    const options = { ...this.#pageOptions(query), keysOnly };
-    return this.#port.keys.list(options, { ...this.#source(query), filter });
+    const given = queryAtCall(query);
+    const [options, source] = [{ ...this.#pageOptions(given), keysOnly }, this.#source(given)];
+    const plain = () => this.#port.keys.list(options, { ...source, filter });
+    return this.#definition.speller ? this.#spelledPages(given, plain, filter) : plain();
+  }
+
+  async *#spelledPages(
+    query: GivenQuery,
+    plain: () => AsyncIterable<Page>,
+    filter: RowFilter | undefined,
+  ): AsyncGenerator<Page, void> {
+    const queries = await this.#spelled(query);
+    if (queries.length === 1) return yield* plain();
+    const options = this.#pageOptions(query);
+    checkListLimit(options.limit);
+    const parts = queries.map(
+      (each) => (cursor: string | undefined, limit: number) =>
+        this.#port.keys.list({ ...options, limit }, this.#source({ ...each, cursor })),
+    );
+    const { cursor, ...selection } = this.#source(query).parameters;
+    const paging = { query: JSON.stringify(selection), cursor, limit: options.limit, filter };
+    yield* mergedPages({ ...this.#orderOf(query), ...paging, parts });
+  }
+
+  /** The query in each spelling of its `equals`. */
+  async #spelled(query: GivenQuery): Promise<GivenQuery[]> {
+    const firstPages = (page: PageOptions) =>
+      this.#port.keys.list({ ...page, ...recencyOf(query), limit: sampleKeysMax });
+    const stored = () => coveredEntries(firstPages, this.#definition, {});
+    const [, ...others] = (await this.#definition.speller?.(query, stored)) ?? [];
+    return [query, ...others.map((equals) => ({ ...query, equals }))];
+  }
+
+  #orderOf({ equals = [], reverse = false }: GivenQuery): MergeOrder {
+    return { fields: this.#definition.fields, fixed: (equals as unknown[]).length, reverse };
   }
 
   #pageOptions(query: GivenQuery) {
@@ -339,11 +405,15 @@ function throwIfBlocked(
   { prefix, fields }: IndexDefinition,
 ): void {
   if (status?.blocked === undefined) return;
-  const { key, holder } = status.blocked;
+  const { key, holder, inexact } = status.blocked;
   const detail = (reason: string): string =>
     `the build of the index ${prefix || '""'} ${fields.join()} has stopped at ${JSON.stringify(key)}, because ${reason}; correct the value, and call \`create\` again as admin`;
   if (holder === undefined)
     throw new KvError("too_large", detail("its value has too many elements or levels"), { key });
+  if (inexact === true) {
+    const reason = `its number and the number of ${JSON.stringify(holder)} are too large to compare, unless they are stored as text`;
+    throw new KvError("too_large", detail(reason), { key });
+  }
   const duplicate = { prefix, fields: [...fields], key, holder };
   throw new KvError("duplicate", detail(`${JSON.stringify(holder)} has the same values`), {
     key,
@@ -352,6 +422,14 @@ function throwIfBlocked(
 }
 
 type GivenQuery = GivenSelection & IndexListOptions;
+
+/** The program may change its query as soon as a call returns. Throws `bad_request` if the selection is invalid. */
+function queryAtCall(query: GivenQuery): GivenQuery {
+  fieldParameters(query);
+  const { equals, startsWith, cursor } = query;
+  const copied = Array.isArray(equals) ? [...(equals as unknown[])] : equals;
+  return { ...optionsAtCall(query), equals: copied, startsWith, cursor };
+}
 
 const recencyOf = ({ signal, level, minRevision, maxStale }: RecencyOptions) =>
   ({ signal, level, minRevision, maxStale }) as RecencyOptions;

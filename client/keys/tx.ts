@@ -63,6 +63,8 @@ export interface StreamInTx<Message> {
 
 export interface TxSource<Item> extends TxListing {
   readonly txn: OfClient;
+  /** Replaces the one list of this source. A query of an index may need several. */
+  readonly entries?: (list: (listing: TxListing) => Promise<Entry[]>) => Promise<Entry[]>;
   /** Null leaves the entry out. */
   readonly itemOf: (entry: Entry) => Item | Promise<Item | null>;
 }
@@ -131,7 +133,8 @@ export class Tx {
       if (this.#run.writes.some((operation) => changesUnder(operation, listing.prefix)))
         throw wrongUse("`list` cannot show the writes of its transaction; list before you write");
       const items: Item[] = [];
-      for (const entry of await this.#run.reads.list(listing, limit)) {
+      const list = (each: TxListing) => this.#run.reads.list(each, limit);
+      for (const entry of await (listing.entries?.(list) ?? list(listing))) {
         this.#run.overwrites.noteRead(entry.key, []);
         const item = await listing.itemOf(entry);
         if (item !== null) items.push(item);

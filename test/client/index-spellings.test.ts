@@ -1,0 +1,217 @@
+/** An equality finds a value as the schema would store it, and as it was given. */
+
+import { type } from "arktype";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import * as v from "valibot";
+import { z } from "zod";
+import * as mini from "zod/mini";
+import { json, type Client, type Codec, type StandardSchema } from "../../client/client.ts";
+import { bytesOf, textOf } from "../../client/values/bytes.ts";
+import { SeededRandom } from "../../lab/world/random.ts";
+import { kvErrorOf } from "./errors.ts";
+import { withStore } from "./store.ts";
+
+const story = (name: string, run: Parameters<typeof withStore>[0]): void =>
+  test(name, () => withStore(run));
+
+/** The compiler does not check the fields or the queries of this index. */
+async function indexOf(kv: Client, typing: unknown, fields: string, unique = false) {
+  const store = kv.typed(typing as Codec<unknown>, "user/");
+  const index = store.index(fields.split(",") as [string], { unique });
+  await index.create();
+  return { store, index };
+}
+
+const lower = z.string().toLowerCase();
+const User = z.object({ name: z.string(), email: z.email().toLowerCase() });
+const vEmail = v.pipe(v.string(), v.toLowerCase());
+const lowered = <T extends { email: string }>(user: T) => ({
+  ...user,
+  email: user.email.toLowerCase(),
+});
+const asGiven = { name: z.string(), email: z.string() };
+
+const typings: Record<string, StandardSchema | Codec<never>> = {
+  Zod: User,
+  "Zod Mini": mini.object({ name: mini.string(), email: mini.string().check(mini.toLowerCase()) }),
+  Valibot: v.object({ name: v.string(), email: v.optional(vEmail) }),
+  ArkType: type({ name: "string", "email?": "string.lower" }),
+  "a union": z.union([z.object({ robot: z.number() }), User]).readonly(),
+  "a transform of the whole value": z.object(asGiven).transform(lowered),
+  "an overwrite of the whole value": z.object(asGiven).overwrite(lowered),
+  "a pipe of Valibot": v.pipe(
+    v.object({ name: v.string(), email: v.string() }),
+    v.transform(lowered),
+  ),
+  "a function": json((value) => User.parse(value)) as Codec<never>,
+  "a codec of the program": {
+    contentType: "application/json",
+    encode: (user) => bytesOf(JSON.stringify(lowered(user))),
+    decode: (bytes) => JSON.parse(textOf(bytes)) as never,
+  },
+};
+
+for (const [name, typing] of Object.entries(typings)) {
+  story(`a user can log in with the address of the sign-up: ${name}`, async (kv) => {
+    const { store, index } = await indexOf(kv, typing, "email", true);
+    const query = { equals: ["Ada@example.org"] } as const;
+    assert.is(await index.first(query), undefined);
+    await store.put("ada", { name: "Ada", email: "Ada@example.org" });
+    await store.put("bob", { name: "Bob", email: "bob@example.org" });
+    assert.is((await index.first(query))?.key, "ada");
+    assert.equal(await index.keys(query).toArray(), ["ada"]);
+    assert.is(await index.count(query), 1);
+    assert.is((await kv.transact((tx) => tx.list(index, query)))[0]?.key, "ada");
+    assert.is(await index.first({ equals: ["no address"] }), undefined);
+    assert.equal(await index.deleteMatches(query), { deleted: 1, changed: 0 });
+  });
+}
+
+story("the key with the given spelling comes first", async (kv) => {
+  const { store, index } = await indexOf(kv, User, "email", true);
+  await store.put("a", { name: "new", email: "Ada@example.org" });
+  await kv.put("user/b", { name: "old", email: "Ada@example.org" });
+  assert.is((await index.first({ equals: ["Ada@example.org"] }))?.key, "b");
+  assert.equal(await index.keys({ equals: ["Ada@example.org"] }).toArray(), ["b", "a"]);
+  assert.equal(await index.keys({ equals: ["ada@example.org"] }).toArray(), ["a"]);
+});
+
+story("the spellings are merged in the order of the next field, page by page", async (kv, node) => {
+  const { index } = await indexOf(kv, z.object({ team: lower, score: z.number() }), "team,score");
+  const random = new SeededRandom(1);
+  const expected: string[] = [];
+  for (let score = 0; score < 24; score++) {
+    const [key, team] = [`${random.below(1000)}-${score}`, random.pick(["Red", "red", "RED"])];
+    await kv.put(`user/${key}`, { team, score });
+    if (team !== "RED") expected.push(key);
+  }
+  for (const [limit, pageRowsMax, reverse] of [
+    [1, 9, false],
+    [5, 2, true],
+    [4, 9, false],
+    [undefined, 3, true],
+  ] as const) {
+    node.pageRowsMax = pageRowsMax;
+    const keys: string[] = [];
+    let cursor: string | undefined;
+    do {
+      const page = index.keys({ equals: ["Red"], limit, reverse, cursor });
+      const found = await page.toArray();
+      assert.ok(found.length > 0 && found.length <= (limit ?? Infinity));
+      keys.push(...found);
+      cursor = page.cursor;
+    } while (cursor !== undefined);
+    assert.equal(keys, reverse ? expected.toReversed() : expected);
+  }
+  assert.is(await index.count({ equals: ["Red"] }), expected.length);
+  const best = await kv.transact((tx) =>
+    tx.list(index, { equals: ["Red"], reverse: true, limit: 5 }),
+  );
+  assert.equal(
+    best.map(({ key }) => key),
+    expected.toReversed().slice(0, 5),
+  );
+  const page = index.keys({ equals: ["Red"], limit: 1 });
+  await page.toArray();
+  for (const query of [{ equals: ["RED"] }, { equals: ["red"] }, { equals: ["Red"], start: 1 }]) {
+    const other = index.keys({ ...query, cursor: page.cursor } as never);
+    assert.is((await kvErrorOf(other.toArray())).field, "cursor");
+  }
+});
+
+story("a transaction notices a new key of either spelling", async (kv, node) => {
+  const { index } = await indexOf(kv, z.object({ team: lower }), "team");
+  const added = ["Red", "red"];
+  const count = await kv.transact(async (tx) => {
+    const { length } = await tx.list(index, { equals: ["Red"] });
+    const team = added.pop();
+    if (team !== undefined) node.set(`user/${team}`, bytesOf(JSON.stringify({ team })));
+    tx.put(kv.typed(json()), "count", length);
+    return length;
+  });
+  assert.is(count, 2);
+});
+
+story("a key with both spellings in an array counts once", async (kv) => {
+  const Order = z.object({ lines: z.array(z.object({ sku: lower })) });
+  const { store, index } = await indexOf(kv, Order, "lines[].sku");
+  await kv.put("user/a", { lines: [{ sku: "Tea" }, { sku: "tea" }] });
+  await store.put("b", { lines: [{ sku: "Tea" }] });
+  assert.equal(await index.keys({ equals: ["Tea"] }).toArray(), ["a", "b"]);
+  assert.is(await index.count({ equals: ["Tea"] }), 2);
+});
+
+const seconds = z.codec(z.number(), z.date(), {
+  decode: (time) => new Date(time * 1000),
+  encode: (date) => date.getTime() / 1000,
+});
+const day = new Date("2027-01-02");
+
+const found: Record<string, [z.ZodType, written: unknown, ...asked: unknown[]]> = {
+  "a coerced number": [z.coerce.number(), 7, "7", 7],
+  "a coerced date": [z.coerce.date(), day, "2027-01-02", day.toISOString(), day.getTime()],
+  "a checkbox": [z.stringbool(), true, true, "on", "true"],
+  "a date in seconds": [seconds, day, day.toISOString(), day.getTime() / 1000],
+};
+
+for (const [name, [a, written, ...asked]] of Object.entries(found)) {
+  story(`an equality finds ${name}`, async (kv) => {
+    const { store, index } = await indexOf(kv, z.object({ a }), "a");
+    await store.put("k", { a: written });
+    for (const value of asked) assert.is(await index.count({ equals: [value as string] }), 1);
+  });
+}
+
+const absentIfEmpty = z.preprocess((part) => part || undefined, lower.optional());
+
+const notFound: Record<string, [z.ZodType, written: unknown, asked: unknown]> = {
+  "a fallback": [z.enum(["user"]).catch("user"), "user", "admin"],
+  "a missing field": [absentIfEmpty, undefined, ""],
+  "the default of an empty text": [absentIfEmpty.pipe(lower.default("guest")), "guest", ""],
+  "the default of null": [lower.nullish().transform((role) => role ?? "guest"), "guest", null],
+};
+
+for (const [name, [a, written, asked]] of Object.entries(notFound)) {
+  story(`an equality does not turn into ${name}`, async (kv) => {
+    const { store, index } = await indexOf(kv, z.object({ a }), "a");
+    await store.put("k", { a: written });
+    assert.is(await index.count({ equals: [asked as string] }), 0);
+  });
+}
+
+story("a field that a codec derives does not lead to another key", async (kv) => {
+  const deriving: Codec<{ name: string }> = {
+    contentType: "application/json",
+    encode: ({ name }) => bytesOf(JSON.stringify({ name, search: name.toLowerCase() })),
+    decode: (bytes) => ({ name: (JSON.parse(textOf(bytes)) as { name: string }).name }),
+  };
+  const { store, index } = await indexOf(kv, deriving, "search");
+  await store.put("k", { name: "Ada" });
+  assert.is(await index.count({ equals: ["bob"] }), 0);
+  assert.is(await index.count({ equals: ["ada"] }), 1);
+});
+
+story("a value that could be the read or the stored form is rejected", async (kv) => {
+  const euros = z.codec(z.number(), z.number(), { decode: (n) => n / 100, encode: (n) => n * 100 });
+  const { store, index } = await indexOf(kv, z.object({ a: euros }), "a");
+  await store.put("k", { a: 5 });
+  for (const query of [{ equals: [5] }, { equals: [500] }, { start: 5 }, { end: 5 }]) {
+    const { code, field, message } = await kvErrorOf(index.count(query as never));
+    assert.equal([code, field], ["bad_request", Object.keys(query)[0]]);
+    assert.match(message, "kv.typed(json(), prefix)");
+  }
+  assert.is(await index.count(), 1);
+  assert.is(await (await indexOf(kv, json(), "a")).index.count({ equals: [500] }), 1);
+});
+
+story("a bound needs the stored type", async (kv) => {
+  const { store, index } = await indexOf(kv, z.object({ a: seconds, b: lower }), "a");
+  await store.put("k", { a: day, b: "ada" });
+  assert.is((await kvErrorOf(index.count({ start: day.toISOString() }))).field, "start");
+  assert.is(await index.count({ start: day.getTime() / 1000 }), 1);
+  const byText = (await indexOf(kv, z.object({ b: lower }), "b")).index;
+  assert.is(await byText.count({ start: "A", end: "b" }), 1);
+});
+
+test.run();
