@@ -1,25 +1,16 @@
 /**
  * Remembers some gaps between the keys of the table. A put of a new key must prove that the table lacks that key, with one
  * query of the index and one of its twin. Keys that begin with a time or a counter, such as those of jobs, all fall into
- * one gap. So one proof of the gap serves all of them, until the table changes. Each group of jobs has a gap of its own.
+ * one gap. So one proof of the gap serves all of them, until the table changes.
  */
 
 import { firstWhere } from "../../server/state/commands/first-where.ts";
-import {
-  afterEveryKey,
-  compareKeys,
-  isFrom,
-  type KeyRange,
-} from "../../server/state/commands/key-range.ts";
-import { dueKey, jobGroupLanes } from "../../server/state/commands/job-rows.ts";
+import { afterEveryKey, compareKeys, isFrom } from "../../server/state/commands/key-range.ts";
 import type { Statements } from "../tables/statements.ts";
 
 /** A gap costs two more queries, so only one of this many missing keys gets one. It is prime, so that it follows no pattern. */
 const missesPerGap = 61;
 const gapsMax = 1_024;
-
-/** The next jobs of a group follow in the same gap, so such a key gets one at once while there is room. */
-const jobGroupLanePart = dueKey("", jobGroupLanes);
 
 /** Invariant: the table has no key between these two. */
 interface Gap {
@@ -43,12 +34,6 @@ export class KeyGaps {
     return gap !== undefined && compareKeys(key, gap.before) < 0;
   }
 
-  /** If this is true, the table has no key in the range. */
-  covers({ start, end }: KeyRange): boolean {
-    const gap = this.#gaps[this.#countBefore(start) - 1];
-    return gap !== undefined && compareKeys(end, gap.before) <= 0;
-  }
-
   /** The number of gaps that begin before `key`. */
   #countBefore(key: string): number {
     const gaps = this.#gaps;
@@ -60,22 +45,14 @@ export class KeyGaps {
   /** Call it if a query has proven that the table lacks `key`. Throws `StateDamaged`. */
   missed(key: string): void {
     const { scanIndex, twins } = this.#statements;
-    const isDue = ++this.#misses % missesPerGap === 0;
-    const isOfGroup = this.#gaps.length < gapsMax && key.includes(jobGroupLanePart);
-    if (!(isDue || isOfGroup) || !twins.exist) return;
+    if (++this.#misses % missesPerGap !== 0 || !twins.exist) return;
     const after = (scanIndex.backward.get("", key, 1)?.["key"] ?? "") as string;
-    const gap = { after, before: this.endFrom(key) };
+    const next = scanIndex.forward.get(key, "", afterEveryKey, 1);
+    const gap = { after, before: (next?.["key"] ?? afterEveryKey) as string };
     const gaps = this.#gaps;
     const at = this.#countBefore(key);
     this.#gaps =
       gaps.length < gapsMax ? gaps.toSpliced(at, 0, gap) : gaps.with(Math.max(0, at - 1), gap);
-  }
-
-  /** The table has no key from `key` to before the result. Throws `StateDamaged`. */
-  endFrom(key: string): string {
-    const { scanIndex, twins } = this.#statements;
-    if (!twins.exist) return key;
-    return (scanIndex.forward.get(key, "", afterEveryKey, 1)?.["key"] ?? afterEveryKey) as string;
   }
 
   /** Call it when the table changes. */

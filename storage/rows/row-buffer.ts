@@ -6,16 +6,13 @@
  *
  * A row that is added and deleted between two flushes is *void*: it changes nothing in the table. Most rows of a busy queue
  * end so. The buffer drops void rows, because every sort, scan and flush would have to pass them.
- *
- * Each take scans the states of its queue. So they have an order of their own, and such a scan sorts no other keys.
  */
 
-import { duePrefixOf, mayBeJobState } from "../../server/state/commands/job-rows.ts";
 import { afterEveryKey, type KeyRange } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { must } from "../../server/base/assert.ts";
 import type { StoredVersion } from "./row-versions.ts";
-import { mergedKeys, SortedKeys } from "./sorted-keys.ts";
+import { SortedKeys } from "./sorted-keys.ts";
 
 export interface WaitingRow {
   /** The row of this key in the table, at the time when this row is flushed. Null if there is none. */
@@ -41,14 +38,11 @@ const isVoid = ({ stored, row }: WaitingRow): boolean => stored === null && row 
 
 export class RowBuffer {
   readonly #rows = new Map<string, WaitingRow>();
-  /** The ordered keys that may be states of jobs. They have no void rows, because a state never returns. */
-  readonly #states = new SortedKeys();
-  #stateCount = 0;
-  /** The other ordered keys. The newest ones are in `#recent`. */
-  readonly #others = new SortedKeys();
+  /** The ordered keys. The newest ones are in `#recent`. */
+  readonly #ordered = new SortedKeys();
   #recent: string[] = [];
   #isSorting = false;
-  #otherCount = 0;
+  #orderedCount = 0;
   #voidCount = 0;
   #replacing = 0;
   /** The ranges of rowids with replaced rows. A row whose rowid is unknown has a negative number of its own. */
@@ -95,18 +89,13 @@ export class RowBuffer {
   order(key: string, waiting: WaitingRow): void {
     if (waiting.isOrdered) return;
     waiting.isOrdered = true;
-    if (mayBeJobState(key)) {
-      this.#stateCount++;
-      this.#states.add(key);
-    } else {
-      this.#otherCount++;
-      if (this.#recent.push(key) === recentMax) this.#sortRecent();
-    }
+    this.#orderedCount++;
+    if (this.#recent.push(key) === recentMax) this.#sortRecent();
   }
 
   /** Whether a row is missing in `within`, because it only replaces a row of the table. */
   get hasUnordered(): boolean {
-    return this.#stateCount + this.#otherCount < this.#rows.size;
+    return this.#orderedCount < this.#rows.size;
   }
 
   /** Changes a row of the buffer again. */
@@ -118,24 +107,20 @@ export class RowBuffer {
     waiting.row = row;
     waiting.checksum = checksum;
     if (!isVoid(waiting)) return;
-    if (deleted !== undefined && mayBeJobState(deleted)) {
-      this.#rows.delete(deleted);
-      this.#states.delete(deleted);
-      this.#stateCount--;
-    } else if (++this.#voidCount > Math.max(voidKeptMax, this.#otherCount / 2)) this.#dropVoid();
+    if (++this.#voidCount > Math.max(voidKeptMax, this.#orderedCount / 2)) this.#dropVoid();
   }
 
-  /** Reads all other keys, so call it only if most of them are void. */
+  /** Reads all ordered keys, so call it only if most of them are void. */
   #dropVoid(): void {
     const stays = (key: string): boolean => {
       if (!isVoid(this.#rowOf(key))) return true;
       this.#rows.delete(key);
-      this.#otherCount--;
+      this.#orderedCount--;
       return false;
     };
     // A read that was ended may have left keys in both places.
     if (this.#isSorting) this.#sortRecent();
-    this.#others.keepOnly(stays);
+    this.#ordered.keepOnly(stays);
     this.#recent = this.#recent.filter(stays);
     this.#voidCount = 0;
   }
@@ -151,21 +136,14 @@ export class RowBuffer {
 
   /** The ordered keys of a range and their rows, in the order of a scan. Change no rows during the iteration. */
   *within(range: KeyRange, reverse: boolean): Generator<[string, WaitingRow]> {
-    for (const key of this.#keysIn(range, reverse)) yield [key, this.#rowOf(key)];
-  }
-
-  #keysIn(range: KeyRange, reverse: boolean): Generator<string> {
-    if (duePrefixOf(range) !== null) return this.#states.within(range, reverse);
     if (this.#recent.length > 0) this.#sortRecent();
-    const others = this.#others.within(range, reverse);
-    if (this.#stateCount === 0) return others;
-    return mergedKeys(others, this.#states.within(range, reverse), reverse);
+    for (const key of this.#ordered.within(range, reverse)) yield [key, this.#rowOf(key)];
   }
 
   /** In this order, successive keys find their lists in the cache of the processor. */
   #sortRecent(): void {
     this.#isSorting = true;
-    for (const key of this.#recent.toSorted()) this.#others.add(key);
+    for (const key of this.#recent.toSorted()) this.#ordered.add(key);
     this.#recent = [];
     this.#isSorting = false;
   }

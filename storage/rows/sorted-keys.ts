@@ -36,15 +36,6 @@ export class SortedKeys {
     this.#lists = lists.toSpliced(at, 1, all.slice(0, half), all.slice(half));
   }
 
-  /** The key must be there. */
-  delete(key: string): void {
-    const at = this.#listOf(key);
-    const list = this.#lists[at] as string[];
-    if (list.length === 1) this.#lists.splice(at, 1);
-    else if (list[0] === key) list.shift();
-    else list.splice(this.#placeIn(list, key), 1);
-  }
-
   keepOnly(stays: (key: string) => boolean): void {
     this.#lists = this.#lists.map((list) => list.filter(stays)).filter((list) => list.length > 0);
   }
@@ -108,18 +99,3 @@ export class SortedKeys {
 }
 
 const lastOf = (list: readonly string[]): string => list[list.length - 1] as string;
-
-/** The keys of two iterations, in their common order. */
-export function* mergedKeys(
-  a: Iterator<string, void>,
-  b: Iterator<string, void>,
-  reverse: boolean,
-): Generator<string> {
-  let [left, right] = [a.next().value, b.next().value];
-  for (; left !== undefined; left = a.next().value) {
-    for (; right !== undefined && compareKeys(right, left) < 0 !== reverse; right = b.next().value)
-      yield right;
-    yield left;
-  }
-  for (; right !== undefined; right = b.next().value) yield right;
-}

@@ -12,7 +12,6 @@
 
 import { Buffer } from "node:buffer";
 import { index } from "../../server/raft/entry.ts";
-import { duePrefixOf } from "../../server/state/commands/job-rows.ts";
 import type { KeyRange } from "../../server/state/commands/key-range.ts";
 import { noBytes, type Row } from "../../server/state/commands/row.ts";
 import type { ScanOptions } from "../../server/state/rows/rows.ts";
@@ -23,7 +22,6 @@ import { StateDamaged } from "../tables/state-damaged.ts";
 import type { Statements } from "../tables/statements.ts";
 import { hasColumns } from "../tables/twin-indexes.ts";
 import { KeyGaps } from "./key-gaps.ts";
-import { QueueHeads } from "./queue-heads.ts";
 import { usableRowid, type StoredVersion } from "./row-versions.ts";
 
 /** Rows that a scan reads at a time. Each may wait for the disk, and nothing interrupts a statement. */
@@ -34,9 +32,6 @@ const firstKeysPerScan = 2;
 const indexLengthPerScan = 8 << 10;
 const indexKeysMax = 64;
 const emptyRangesMax = 256;
-
-/** The result of a scan that is known to be empty without a query. */
-export const noRows: readonly Row[] = [];
 
 const noRevision = index(0);
 const keyAlone = (key: string): Row => ({
@@ -57,10 +52,6 @@ export class StoredRows {
   /** The ends of ranges without rows, by their starts. Each call of an object scans the queue of a lock, which is usually empty. */
   readonly #emptyRanges = new Map<string, string>();
   readonly #gaps: KeyGaps;
-  readonly #heads = new QueueHeads({
-    scan: (range) => this.#scanTable(range, { reverse: false, keysOnly: false }),
-    gapEnd: (key) => this.#gaps.endFrom(key),
-  });
 
   constructor(path: string, statements: Statements) {
     this.#path = path;
@@ -86,7 +77,6 @@ export class StoredRows {
     this.#last = this.#lastHead = null;
     if (this.#emptyRanges.size > 0) this.#emptyRanges.clear();
     this.#gaps.clear();
-    this.#heads.clear();
   }
 
   version(key: string): StoredVersion | null {
@@ -107,24 +97,7 @@ export class StoredRows {
     return found;
   }
 
-  scan(range: KeyRange, options: ScanOptions): Iterable<Row> {
-    const prefix = duePrefixOf(range);
-    if (prefix === null) return this.#scanTable(range, options);
-    if (this.#gaps.covers(range)) return noRows;
-    const { reverse, keysOnly } = options;
-    const known = this.#heads.known(prefix, range);
-    if (known !== null) {
-      const rows = keysOnly ? known.map((row) => ({ ...row, value: noBytes })) : known;
-      return reverse ? rows.toReversed() : rows;
-    }
-    const isOfHead = range.start === prefix && !reverse && !keysOnly;
-    return isOfHead ? this.#heads.scan(prefix, range.end) : this.#scanTable(range, options);
-  }
-
-  *#scanTable(
-    { start, end }: KeyRange,
-    { reverse, keysOnly, indexOnly }: ScanOptions,
-  ): Generator<Row> {
+  *scan({ start, end }: KeyRange, { reverse, keysOnly, indexOnly }: ScanOptions): Generator<Row> {
     if (this.#emptyRanges.get(start) === end) return;
     const { scanIndex, scanKeys, scanRows, twins } = this.#statements;
     const skipsRows = indexOnly === true && twins.exist;

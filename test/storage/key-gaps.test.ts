@@ -1,4 +1,4 @@
-/** New keys that are next to each other, and scans of queues, need few queries, and a stored key is never taken for missing. */
+/** New keys that are next to each other need few queries, and a stored key is never taken for missing. */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -43,39 +43,6 @@ test("ascending new keys between stored keys need few queries", () => {
       for (const kind of ["due", "job"]) scene.put(`${kind}/${at}`, "v");
   });
   assert.ok(queries < 500, `${queries} queries for 4,000 keys`);
-});
-
-test("the stored states of many queues are read once, although the end of each scan moves on", () => {
-  const prefixes = Array.from({ length: 100 }, (_, at) => `q${at}/due/`);
-  const stored = prefixes.flatMap((prefix) => [`${prefix}1`, `${prefix}2`, `${prefix}9`]);
-  const queries = queriesOf(stored, (scene) => {
-    for (let time = 3_000; time < 3_050; time++)
-      for (const start of prefixes)
-        assert.is(scene.keys({ range: { start, end: start + time } }).length, 2);
-  });
-  assert.ok(queries < 600, `${queries} queries for 5,000 scans`);
-});
-
-test("scans of the empty lanes of many groups need few queries, and find a stored lane", () => {
-  const laneOf = (at: number) => `q/due/_g.${at}.`;
-  const queries = queriesOf(["a", `${laneOf(2_500)}1`, "z"], (scene) => {
-    for (let at = 1_000; at < 3_000; at++) {
-      scene.put(`${laneOf(at)}0`, "v");
-      assert.is(scene.keys({ prefix: laneOf(at) }).length, at === 2_500 ? 2 : 1);
-    }
-  });
-  assert.ok(queries < 700, `${queries} queries for 2,000 lanes`);
-});
-
-test("new jobs behind the stored jobs of many groups need few queries", () => {
-  const lanes = Array.from({ length: 100 }, (_, at) => `q/due/_g.${at}.`);
-  const stored = lanes.map((lane) => `${lane}1`);
-  const queries = queriesOf(stored, (scene) => {
-    for (let time = 2_000; time < 2_050; time++)
-      for (const lane of lanes) scene.put(lane + time, "v");
-    for (const key of stored) assert.ok(scene.get(key));
-  });
-  assert.ok(queries < 1_000, `${queries} queries for 5,000 jobs`);
 });
 
 test("the states of queues are listed as in a map, whenever the rows are flushed", () => {
