@@ -14,6 +14,7 @@
  */
 
 import { partsOfCommit, type StreamOperation, type Transaction } from "../keys/transaction.ts";
+import type { MessageEncoder } from "../streams/message-form.ts";
 import { fetchPage } from "../streams/stream-pages.ts";
 import type { Stream, StreamParts } from "../streams/stream.ts";
 import { base64Of, bytesOf } from "../values/bytes.ts";
@@ -97,6 +98,7 @@ class Output<T> implements JobOutput<T> {
   /** `closing`: no write may follow. `over`: the function of the step has returned. `failed`: no request may begin. */
   phase: "open" | "closing" | "over" | "failed" = "open";
   readonly #terms: OutputTerms;
+  readonly #encoder: MessageEncoder<T>;
   #offset = "";
   /** Null unless a batch waits for the request before it. */
   #waiting: Batch | null = null;
@@ -106,6 +108,7 @@ class Output<T> implements JobOutput<T> {
     const restart = { op: "restartStream", ...stream.fields, owner: ownerOf(terms) } as const;
     this.stream = stream;
     this.#terms = terms;
+    this.#encoder = stream.form.encoder();
     this.last = this.restarted = custody
       .whileHeld(patience, (token) => commitHeld(custody, token, restart))
       .then((offset) => void (this.#offset = offset));
@@ -117,7 +120,7 @@ class Output<T> implements JobOutput<T> {
       if (this.phase !== "open")
         throw wrongUse("the output has ended; write before `closing` and the step's end", "output");
       this.#terms.checkWriter();
-      return this.#add(this.stream.form.encode(message));
+      return this.#add(this.#encoder.encode(message));
     } catch (error) {
       if (this.phase === "over") this.#terms.onError(error);
       this.#waiting = null;
@@ -161,9 +164,15 @@ class Output<T> implements JobOutput<T> {
     });
   }
 
+  /** Waits for the writes. Rejects if they end within a character. */
+  async written(): Promise<void> {
+    await this.last;
+    this.#encoder.end();
+  }
+
   async closing(): Promise<Transaction<["appendStream"], [], false>> {
     if (this.phase === "open") this.phase = "closing";
-    await this.last;
+    await this.written();
     return this.stream.port.txn().do(this.close);
   }
 
@@ -232,7 +241,7 @@ export class StepOutputs {
       this.#isRunning = false;
       if (done === null) return null;
       for (const output of outputs.values()) output.phase = "over";
-      for (const output of outputs.values()) await output.last;
+      for (const output of outputs.values()) await output.written();
       phase = "over";
       return done;
     } finally {

@@ -12,6 +12,13 @@ interface PageBody {
   readonly bytes: Uint8Array;
 }
 
+export interface MessageEncoder<T> {
+  /** Holds back the first half of a surrogate pair until the next message. Throws `bad_request`. */
+  encode(message: T): Uint8Array;
+  /** Throws `bad_request` if a half is left. */
+  end(): void;
+}
+
 export const isJsonType = (type: string): boolean => /^application\/json\s*(?:;|$)/i.test(type);
 
 export class MessageForm<T> {
@@ -37,6 +44,20 @@ export class MessageForm<T> {
   encode(message: T): Uint8Array {
     const encoded = encoding(() => this.#form.draft(message)());
     return this.isJson ? encoded : new Uint8Array(encoded);
+  }
+
+  /** An `encode` for the messages of one writer, whose text may split a character between two messages. */
+  encoder(): MessageEncoder<T> {
+    let half = "";
+    return {
+      encode: (message) => {
+        if (this.isJson || typeof message !== "string") return this.encode(message);
+        const text = half + message;
+        half = /[\ud800-\udbff]/.test(text.slice(-1)) ? text.slice(-1) : "";
+        return this.encode(text.slice(0, text.length - half.length) as T);
+      },
+      end: () => void (half === "" || this.encode(half as T)),
+    };
   }
 
   /** The value of one append with these results of `encode`. */

@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { z } from "zod";
 import { bytes, json, text, type Stream } from "../../client/client.ts";
 import { simulate } from "../../lab/simulate.ts";
-import { story, until } from "./job-scene.ts";
+import { startWorker, story, until } from "./job-scene.ts";
 import { rejection, relayedClient } from "./relayed-client.ts";
 import { follower, restart, stored } from "./stream-scene.ts";
 
@@ -22,6 +22,33 @@ story("a message is one JSON value, and follows the rules of typed stores", asyn
     assert.is((await rejection(call)).code, "bad_request");
   assert.equal(await stored(kv.stream("typed")), [{ n: 1 }]);
   assert.is((await rejection(stored(kv.stream(any.name, z.string())))).code, "undecodable");
+});
+
+story("empty text is appended, and stores nothing", async ({ kv }) => {
+  const [lines, raw] = [kv.stream("lines", text), kv.stream("raw", bytes)];
+  await raw.append(new Uint8Array());
+  const { offset } = await lines.append("a");
+  assert.equal(await lines.append(""), { offset });
+  await kv.transact((tx) => tx.append(lines, ""));
+  assert.equal([await stored(lines), await stored(raw)], [["a"], []]);
+  await lines.close();
+  assert.is((await rejection(lines.append(""))).code, "conflict");
+});
+
+story("a character may be split over two writes, but not be left half", async (lab) => {
+  const jobs = lab.kv.jobs("q");
+  const writes = { whole: ["a\ud83d", "", "\ude00", "\ud83d", "\ude00b"], half: ["a\ud83d"] };
+  const worker = startWorker(jobs, (job) =>
+    job.step("s", async () => {
+      const output = await job.output(lab.kv.stream(job.id, text));
+      for (const each of writes[job.id as "whole"]) await output.write(each);
+    }),
+  );
+  for (const id of Object.keys(writes)) await jobs.add("", { id, retry: [], keepResult: "1h" });
+  await jobs.result("whole");
+  assert.match((await rejection(jobs.result("half"))).message, "half of a surrogate pair");
+  await worker.stop();
+  assert.equal(await stored(lab.kv.stream("whole", text)), ["a😀😀b"]);
 });
 
 story("text and bytes keep every byte, and other codecs are rejected", async ({ kv }) => {

@@ -91,12 +91,16 @@ export function readStreamJson(fields: Fields, op: StreamOp): StreamOperation {
   if (offset !== null && Math.max(offset.start, offset.at) > chosenOffsetMax)
     fields.wrong("offset", "an offset of an export");
   if (op === "createStream") return { ...settings, closes, offset, owner };
-  const given = fields.hasInAnyForm("value") ? fields.value() : bare.value;
+  const hasValue = fields.hasInAnyForm("value");
+  const given = hasValue ? fields.value() : bare.value;
   const value = storedMessages(contentType, given);
   if (typeof value === "string") return fields.fail("value", value);
   if (value.length > valueBytesMax)
     fields.fail("value", `is longer than ${valueBytesMax} bytes`, "too_large");
-  if (value.length === 0 && !closes) fields.fail("value", "has no message; give one, or `close`");
+  // Text and bytes have no borders between their messages, so an empty one is no mistake.
+  const isEmptyMessage = hasValue && !isJsonStream(contentType ?? defaultStreamType);
+  if (value.length === 0 && !closes && !isEmptyMessage)
+    fields.fail("value", "has no message; give one, or `close`");
   return { ...settings, value, closes, offset, after: readOffset(fields, "after") };
 }
 
