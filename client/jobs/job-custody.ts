@@ -26,6 +26,7 @@ import type { JobProgress } from "./job-progress.ts";
 import { JobToken, type TokenCall } from "./job-token.ts";
 import type { LateResult } from "./late-result.ts";
 import { outlastOutages, type Patience } from "./outages.ts";
+import { Repeats } from "./repeats.ts";
 
 export const cancelledText = "the job was cancelled or deleted while it ran";
 const unknownEndText = "the worker has got no response to its request to end the job";
@@ -87,6 +88,7 @@ export class JobCustody {
   /** Null until the program reports progress. */
   progress: JobProgress | null = null;
   readonly attempts: AttemptCount;
+  readonly repeats: Repeats;
   readonly #token: JobToken;
   readonly #lease: Lease;
   #phase: Phase = "held";
@@ -109,6 +111,7 @@ export class JobCustody {
     this.#from = held.from;
     this.#timeout = timeout;
     this.#token = new JobToken(port, held);
+    this.repeats = new Repeats(held.path, port.warn);
     this.attempts = new AttemptCount(port, held);
     this.#lease = new Lease({
       title: "the lease of the job",

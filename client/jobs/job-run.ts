@@ -47,9 +47,10 @@ export interface JobRunOptions {
   /** The maximum time of the handler. Undefined if it has no limit. */
   readonly timeoutMs: number | undefined;
   readonly handler: (job: Job<unknown>) => unknown;
-  /** These two never throw. */
+  /** These never throw. */
   readonly onError: JobListener;
   readonly onLost: JobListener;
+  readonly onRepeat: JobListener | undefined;
 }
 
 const timedOut = Symbol("timed out");
@@ -78,18 +79,13 @@ export class JobRun implements HandlerRun {
   #lateValue: { readonly value: unknown } | null = null;
 
   constructor(options: JobRunOptions, held: HeldJob, patience: Patience) {
-    const { port, batches, codecs, timeoutMs } = options;
+    const { port, batches, codecs, timeoutMs, onRepeat } = options;
     this.#options = options;
     this.#patience = patience;
-    this.spans = WorkSpans.begin(held.traceparent, `process ${options.queue}`, {
-      "messaging.system": "kv",
-      "messaging.operation.name": "process",
-      "messaging.destination.name": options.queue,
-      "messaging.message.id": held.id,
-      "kv.job.attempt": held.attempt,
-    });
+    this.spans = WorkSpans.begin(options.queue, held, port.warn);
     this.#timeout = timeoutMs === undefined ? undefined : new AbortController();
     this.#custody = new JobCustody(port, held, this.#timeout?.signal);
+    if (onRepeat) this.#custody.repeats.listener = (reason) => onRepeat(reason, this.#job);
     if (held.acceptsLateResult === true) this.#custody.lateResult = new LateResult(port, held);
     this.#job = new ResumableJob({
       custody: this.#custody,

@@ -2,6 +2,7 @@
 
 import { parseJson } from "../wire/users-json.ts";
 import { transact } from "../keys/conflict-loop.ts";
+import { checkRoomForJob } from "../keys/tx-run.ts";
 import type { ResultOf, Tx } from "../keys/tx.ts";
 import {
   keyspaceOfCommit,
@@ -98,6 +99,11 @@ export class Job<T = Uint8Array, R = unknown> {
     return this.#custody.attempts.left;
   }
 
+  /** How many times a conflict has repeated a step or the function of `commit` since the job was taken. A repeat uses no attempt. */
+  get repeats(): number {
+    return this.#custody.repeats.count;
+  }
+
   /** Undefined unless a schedule has added the job. */
   get schedule(): JobOccurrence | undefined {
     return this.#custody.held.schedule;
@@ -186,7 +192,7 @@ export class Job<T = Uint8Array, R = unknown> {
     transaction: PreparableCommit<CommitVerdict> | ((tx: Tx) => unknown),
     options: FinishOptions<R> & CallOptions = {},
   ): Promise<unknown> {
-    const { commits, port } = this.#custody;
+    const { commits, repeats, port } = this.#custody;
     commits.onCall();
     if (typeof transaction === "function") {
       if (options?.result !== undefined) {
@@ -196,8 +202,12 @@ export class Job<T = Uint8Array, R = unknown> {
       const call = { signal: checkOptions("transact", options).signal };
       return transact(transaction, {
         ...{ txn: port.txn, call, closing: port.closing },
-        commit: async (run, result) =>
-          (await this.#commit(run.transaction, { ...call, result })).succeeded,
+        onRepeat: (reason) => repeats.note(reason),
+        commit: async (run, result) => {
+          const writes = run.transaction;
+          checkRoomForJob(writes, "the commit of the job");
+          return (await this.#commit(writes, { ...call, result })).succeeded;
+        },
       });
     }
     const { result, signal } = checkOptions("job.commit", options);

@@ -21,6 +21,14 @@ type Builder = Transaction<[], [], false>;
 const countOf = (operations: readonly AnyOperation[]): number =>
   operations.reduce((sum, { op }) => sum + (op === "addJob" ? 2 : 1), 0);
 
+/** The record of a step, or the end of a job, is one more operation of its commit. Throws `too_large`. */
+export function checkRoomForJob(transaction: Builder, subject: string): void {
+  const count = countOf(transaction[partsOfCommit].operations);
+  if (count < operationsMax) return;
+  const detail = `${subject} has ${count} operations, and may have at most ${operationsMax - 1}. A job counts as two, and an output as one; split the work`;
+  throw new KvError("too_large", detail, notApplied);
+}
+
 export interface RunTerms extends ReadTerms {
   readonly ownWrites: OwnWrites;
 }

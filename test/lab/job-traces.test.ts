@@ -3,11 +3,11 @@
 import { context, SpanStatusCode, trace } from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
 import {
-  BasicTracerProvider,
   InMemorySpanExporter,
   SimpleSpanProcessor,
+  TracerProvider,
   type SpanProcessor,
-} from "@opentelemetry/sdk-trace-base";
+} from "@opentelemetry/sdk-trace";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Lab } from "../../lab/simulate.ts";
@@ -24,7 +24,11 @@ const within = <T>(name: string, work: () => T): Promise<Awaited<T>> =>
   });
 
 /** `paths` has one text for each span, with the names from the root of its trace. An error adds `!`. */
-function tracedStory(name: string, run: (lab: Lab, paths: () => string[]) => Promise<void>): void {
+function tracedStory(
+  name: string,
+  run: (lab: Lab, paths: () => string[], exporter: InMemorySpanExporter) => Promise<void>,
+  hooks: Partial<SpanProcessor> = {},
+): void {
   story(name, async (lab) => {
     const exporter = new InMemorySpanExporter();
     let open = 0;
@@ -34,8 +38,8 @@ function tracedStory(name: string, run: (lab: Lab, paths: () => string[]) => Pro
       forceFlush: async () => {},
       shutdown: async () => {},
     };
-    const spanProcessors = [counter, new SimpleSpanProcessor(exporter)];
-    trace.setGlobalTracerProvider(new BasicTracerProvider({ spanProcessors }));
+    const spanProcessors = [{ ...counter, ...hooks }, new SimpleSpanProcessor({ exporter })];
+    trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors }));
     context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
     const paths = (): string[] => {
       assert.is(open, 0, "every span has ended");
@@ -52,7 +56,7 @@ function tracedStory(name: string, run: (lab: Lab, paths: () => string[]) => Pro
       return spans.map(pathOf).toSorted();
     };
     try {
-      await run(lab, paths);
+      await run(lab, paths, exporter);
     } finally {
       trace.disable();
       context.disable();
@@ -137,26 +141,64 @@ tracedStory(
   },
 );
 
-tracedStory("nodes without the feature get no trace, until they have it", async (lab) => {
-  let hasFeature = false;
-  const sent: boolean[] = [];
-  const { kv } = relayedClient(lab, async ({ path, body }, send) => {
-    if (path !== "/v1/status")
-      sent.push(/traceparent/.test(await new Response(body as BodyInit).text()));
-    else if (!hasFeature) return Response.json({ nodeId: 1, features: ["job-steps"] });
-    return send();
+tracedStory("the span of a run follows the conventions for messaging", async (lab, _, exporter) => {
+  const jobs = lab.kv.jobs("q");
+  await within("request", () => jobs.add("", { id: "a", retry: [] }));
+  const worker = startWorker(jobs, () => Promise.reject(new RangeError("no")));
+  await until(lab, () => hasState(jobs, "a", "failed"));
+  await worker.stop();
+  const [request, run] = exporter.getFinishedSpans();
+  assert.equal(run?.attributes, {
+    "messaging.system": "kv",
+    "messaging.system.name": "kv",
+    "messaging.operation.name": "process",
+    "messaging.operation.type": "process",
+    "messaging.destination.name": "q",
+    "messaging.message.id": "a",
+    "kv.job.attempt": 1,
+    "error.type": "RangeError",
   });
-  const add = () =>
-    within("request", async () => {
-      await kv.jobs("q").adding("").commit();
-      await kv.jobs("q").add("");
-    });
-  await add();
-  hasFeature = true;
-  await lab.sleep("11s");
-  await add();
-  assert.equal(sent, [false, false, true, true]);
+  assert.equal(
+    run?.links.map((link) => link.context.spanId),
+    [request?.spanContext().spanId],
+  );
 });
+
+/** Resolves to the warnings of a worker that has done a job with a step. */
+async function warningsOfJob(lab: Lab): Promise<string[]> {
+  const { kv, warnings } = relayedClient(lab);
+  const jobs = kv.jobs("q");
+  const added = await within("request", () => jobs.add("", { retry: [], keepResult: "1m" }));
+  const worker = jobs.work((job) => job.step("s", () => "done"));
+  assert.is(await Promise.race([added.result(), worker]), "done");
+  await worker.stop();
+  return warnings;
+}
+
+const parents: unknown[] = [];
+
+tracedStory(
+  "a span processor may use each method of the sender's span",
+  async (lab) => assert.equal([await warningsOfJob(lab), parents], [[], [undefined, false, true]]),
+  {
+    onStart(_, parent) {
+      const span = trace.getSpan(parent)?.setAttribute("a", 1).setAttributes({}).addEvent("e");
+      parents.push(span?.addLinks([]).updateName("n").isRecording());
+    },
+  },
+);
+
+for (const method of ["onStart", "onEnd"])
+  tracedStory(
+    `an error in ${method} of a span processor costs no job`,
+    async (lab) =>
+      assert.match((await warningsOfJob(lab)).join("\n"), /^kv: .*OpenTelemetry.*: no$/),
+    {
+      [method](span: { readonly name: string }) {
+        if (span.name !== "request") throw new Error("no");
+      },
+    },
+  );
 
 story("a worker without the library gets the trace, which must be valid", async (lab) => {
   const traceparent = `00-${"a".repeat(32)}-${"b".repeat(16)}-01`;

@@ -3,7 +3,14 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { connect, json, type Client, type Tx } from "../../client/client.ts";
+import {
+  connect,
+  json,
+  type Client,
+  type Job,
+  type KvError,
+  type Tx,
+} from "../../client/client.ts";
 import { OwnWrites } from "../../client/keys/own-writes.ts";
 import { partsOfCommit } from "../../client/keys/transaction.ts";
 import { object } from "../../client/objects/object.ts";
@@ -152,6 +159,49 @@ for (const [name, way] of Object.entries(ways)) {
     assert.equal([runs, await valueAt(kv, "a"), new Set(logged)], [6, 115, new Set(["ada"])]);
   });
 }
+
+for (const name of ["step", "commit"])
+  story(`a ${name} has room for 127 operations, and its \`catch\` learns of more`, async (lab) => {
+    const n = numbersOf(lab.kv);
+    const putting = (length: number) =>
+      ways[name]?.(lab, (tx) => Array.from({ length }, (_, at) => tx.put(n, `${at}`, at)).length);
+    const error = await rejection(putting(128) ?? Promise.resolve());
+    assert.equal([error.code, error.outcome, await n.count()], ["too_large", "not_applied", 0]);
+    assert.match(error.message, /has 128 operations, and may have at most 127/);
+    await putting(127);
+    assert.is(await n.count(), 127);
+  });
+
+for (const way of ["step", "commit"])
+  story(`the repeats of a ${way} are counted and reported, and use no attempt`, async (lab) => {
+    const { kv, warnings } = relayedClient(lab);
+    const [n, jobs] = [numbersOf(kv), kv.jobs("q", json<number>(), json<number>())];
+    const reported: string[] = [];
+    const onRepeat = ({ code }: KvError, job: Job<number>) =>
+      reported.push(`${code} ${job.repeats}`);
+    for (const options of [{ onRepeat }, {}]) {
+      const worker = startWorker(
+        jobs,
+        (job) => {
+          const act = async (tx: Tx) => {
+            await tx.get(n, "title");
+            if (job.repeats < job.value) await elsewhere(() => n.incr("title"));
+            return job.repeats;
+          };
+          return way === "step" ? job.step("reply", act) : job.commit(act);
+        },
+        options,
+      );
+      for (const edits of [0, 3]) {
+        assert.equal(warnings, []);
+        assert.is(await (await jobs.add(edits, { retry: [], keepResult: "1m" })).result(), edits);
+      }
+      await worker.stop();
+      assert.equal(worker.errors, []);
+    }
+    assert.equal([reported, warnings.length], [["conflict 1", "conflict 2", "conflict 3"], 1]);
+    assert.match(warnings.join(), /in a job of q, .* runs again.*`onRepeat`/);
+  });
 
 const putOfA = { op: "put", key: "a", value: 6 } as const;
 
