@@ -7,11 +7,8 @@ import type { KeyCalls } from "../keys/key-calls.ts";
 import type { Page } from "../keys/listing.ts";
 import { Limit } from "../requests/limit.ts";
 import type { RecencyOptions } from "../requests/options.ts";
-import type { JsonEntry } from "../values/entry.ts";
+import { overdueTtlMs, type JsonEntry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
-
-/** The nodes report this time to live for an overdue key. */
-const overdueTtlMs = 1;
 
 export async function firstLiveRow(
   port: { readonly keys: Pick<KeyCalls, "get">; readonly timeoutMs: number },

@@ -9,7 +9,7 @@
  */
 
 import type { CallOptions } from "../requests/options.ts";
-import { entryOfJson, type Entry } from "../values/entry.ts";
+import { entryOfJson, overdueTtlMs, type Entry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
 import { isSelected, type Selection } from "../values/selection.ts";
 import { onlyRevision, type Page } from "./listing.ts";
@@ -19,8 +19,6 @@ import type { Condition, Transaction } from "./transaction.ts";
 /** The nodes have these limits for the conditions of a transaction, and for the keys in its lists. */
 export const readsMax = 128;
 const listedKeysMax = 1_000;
-/** The nodes report this time to live for an overdue key. */
-const overdueTtlMs = 1;
 /** If overdue keys have taken places in a list, the next request asks for this number of further keys. */
 const relistedKeysMore = 128;
 /** A step may scan any number of keys past `tx`. The run remembers the last ones. */

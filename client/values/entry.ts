@@ -21,6 +21,9 @@ import { bytesOf, bytesOfBase64, strictTextOf, textOf } from "./bytes.ts";
 import { decoded } from "./error.ts";
 import { inspectMethod, printed, valueFields } from "./print.ts";
 
+/** The nodes report this time to live for an overdue key. */
+export const overdueTtlMs = 1;
+
 export class Entry {
   readonly key: string;
   readonly value: Uint8Array;
