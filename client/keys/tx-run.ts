@@ -36,6 +36,8 @@ export interface RunTerms extends ReadTerms {
 export class TxRun {
   readonly reads: TxReads;
   readonly overwrites: TxOverwrites = new TxOverwrites();
+  /** Throws if the running code may not write through `tx`. */
+  checkWriter: (() => void) | null = null;
   readonly #ownWrites: OwnWrites;
   readonly #txn: NewTransaction;
   /** The writes of the function, and its own conditions. */
@@ -130,6 +132,7 @@ export class TxRun {
   adding(add: (txn: Builder) => unknown): void {
     this.#checkOpen();
     try {
+      this.checkWriter?.();
       add(this.#own);
       const { conditions, operations } = this.#own[partsOfCommit];
       this.reads.stated = conditions;

@@ -158,4 +158,25 @@ story("a callback from an earlier step or another job may write to an output", a
   assert.equal(await stored(reply), ["a", "b"]);
 });
 
+story("an inner step cannot write through the `tx` of an outer step", async (lab) => {
+  const count = { op: "incr", key: "n" } as const;
+  let runs = 0;
+  const wrong = await outcomeOf(lab, "a", (job) =>
+    job.step("outer", async (tx) => {
+      await job.step("inner", () => void tx.do(count));
+      if (++runs === 1) throw new Error("once");
+    }),
+  );
+  assert.match(String(wrong), 'the `tx` of the step "outer"');
+  await outcomeOf(lab, "b", (job) =>
+    job.step("outer", async (tx) => {
+      const inner = job.step("inner", (own) => lab.sleep("1s").then(() => own.do(count)));
+      await lab.sleep("500ms");
+      tx.do(count);
+      await inner;
+    }),
+  );
+  assert.is((await lab.kv.get("n"))?.text(), "2");
+});
+
 test.run();
