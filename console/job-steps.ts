@@ -34,7 +34,7 @@ function stepsIn({ records, wallMs }: JobSteps): Step[] {
     if (record.kind === "try") tries.set(record.name, [...(tries.get(record.name) ?? []), record]);
   }
   return summariesOf(records, wallMs, momentText)
-    .map((step) => ({ ...step, tries: tries.get(step.name) ?? [] }))
+    .map((step) => ({ ...step, tries: (step.kind === "step" && tries.get(step.name)) || [] }))
     .toReversed();
 }
 
@@ -79,7 +79,12 @@ const tryParts = (failed: StepRecord, at: number): Child[] => [
 ];
 
 /** `opened` has the names of the open steps, because a further try replaces the cell. */
-function outcomeCell({ name, state, value, tries }: Step, opened: Set<string>): Child {
+function outcomeCell({ name, state, value, error, tries }: Step, opened: Set<string>): Child {
+  if (error !== undefined)
+    return expandable(h("span.bad", valueStart({ value: error }).text), () => [
+      h("pre.bad", linesText(error)),
+      value !== undefined && resultPanel(name, { value }),
+    ]);
   const hasFailed = tries.length > 0 && state !== "done";
   const result = hasFailed || value === undefined ? undefined : { value };
   if (result === undefined && tries.length === 0) return null;

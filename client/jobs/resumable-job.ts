@@ -8,9 +8,9 @@ import type { CallOptions } from "../requests/options.ts";
 import type { Stream } from "../streams/stream.ts";
 import { encoding } from "../values/forms.ts";
 import { json } from "../values/json.ts";
-import { badArgument, decoded } from "../values/error.ts";
+import { badArgument } from "../values/error.ts";
 import { attempt } from "../values/attempt.ts";
-import { checkOf, isSchema, type StandardSchema } from "../values/schema.ts";
+import { isSchema, type StandardSchema } from "../values/schema.ts";
 import type { Duration } from "../values/time.ts";
 import type { WorkSpans } from "../values/traces.ts";
 import {
@@ -32,7 +32,8 @@ import { attemptStep, runningStep } from "./step-attempts.ts";
 import { errorOfJson, type ErrorClass } from "./step-errors.ts";
 import type { JobOutput } from "./step-outputs.ts";
 import { checkName, deadlineOf, stepOptionsOf, valueOfJson } from "./step-values.ts";
-import { awaitSignal, sleep } from "./step-waits.ts";
+import { awaitSignal, resultOfWait } from "./step-signals.ts";
+import { sleep } from "./step-waits.ts";
 
 /** The reads and writes of a step. They commit together with its result. */
 export type StepTransaction = Tx;
@@ -163,13 +164,13 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
 
   /**
    * Waits as `sleep` does, until `signal` of the queue is called with this name. That may also have happened before. Resolves to
-   * undefined after `timeout`. Rejects with `undecodable` if the value does not fit `schema`. Without a schema, nothing checks it.
+   * undefined after `timeout`. If a value does not fit `schema`, `onError` gets an `undecodable`, and the wait continues.
    */
   waitFor<V = unknown>(
     name: string,
     options: WaitForOptions<V>,
   ): Promise<{ readonly value: V } | undefined> {
-    return this.#call(name, (steps) => {
+    return this.#call(name, (steps, run) => {
       if ((options as Partial<WaitForOptions> | undefined)?.timeout === undefined)
         throw badArgument(
           'a wait needs a `timeout`; use `job.waitFor(name, { timeout: "3d" })`',
@@ -179,20 +180,19 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
       if (schema !== undefined && !isSchema(schema))
         throw badArgument("`schema` is a schema of Zod, Valibot or another validator", "schema");
       const deadline = deadlineOf(timeout, "timeout");
-      const result = () => {
-        const signal = steps.history.get({ kind: "signal", name, at: 0 });
-        if (signal?.problem !== undefined) return undefined;
-        const value = valueOfJson(signal?.value);
-        return { value: schema ? decoded(name, () => checkOf(schema)(value)) : (value as V) };
+      const terms = { deadline, schema, onError: (error: unknown) => run.report(error) };
+      return {
+        kind: "wait",
+        perform: (call) => awaitSignal(steps, call, terms),
+        result: () => resultOfWait(steps, name, schema),
       };
-      return { kind: "wait", perform: (call) => awaitSignal(steps, call, deadline), result };
     });
   }
 
   /**
    * Adds one job for each value to `queue`, exactly once, and waits as `sleep` does until all have finished, failed or been
    * cancelled. Resolves as `Promise.allSettled` does, in the order of `values`. A job has at most 1,000 children.
-   * The job fails if a later run gives other values, or if the result of a finished child is lost, too large or undecodable.
+   * The job fails if a later run gives values that differ in more than added or removed fields, or if the result of a finished child is lost, too large or undecodable.
    */
   children<Value, Result, Given>(
     name: string,
@@ -216,6 +216,18 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
         perform: (call) => awaitChildren(steps, call, children),
         result: () => resultsOfChildren(steps, name, children) as never,
       };
+    });
+  }
+
+  /**
+   * Resolves to false if the job has passed this point with code that lacks the call, and otherwise to true. The job keeps its
+   * answer. Call it in the handler, and await it at once: `if (await job.patched("fraud check")) …`.
+   */
+  patched(name: string): Promise<boolean> {
+    return this.#promiseOf(name, (steps, { isAtTop }, isHeard) => {
+      if (this.#runningStep === undefined) return steps.patched({ name, isAtTop, isHeard });
+      const detail = `the patch ${JSON.stringify(name)} is inside a step; call it from the handler`;
+      return steps.fail(badArgument(detail, "name"));
     });
   }
 
@@ -321,12 +333,20 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
 
   /** `partsOf` checks the arguments. */
   #call<V>(name: string, partsOf: (steps: JobSteps, run: HandlerRun) => CallParts<V>): Promise<V> {
-    try {
-      checkName(name);
-      const [run, steps] = [this.#run, this.#run.beginSteps()];
+    return this.#promiseOf(name, (steps, run, isHeard) => {
       const { kind, perform, result } = partsOf(steps, run);
       const terms = { name, kind, outer: this.#runningStep?.call, isAtTop: run.isAtTop };
-      const ended = steps.call(terms, perform).then(() => result(() => promise.isHeard));
+      return steps.call(terms, perform).then(() => result(isHeard));
+    });
+  }
+
+  #promiseOf<V>(
+    name: string,
+    begin: (steps: JobSteps, run: HandlerRun, isHeard: () => boolean) => Promise<V>,
+  ): Promise<V> {
+    try {
+      checkName(name);
+      const ended = begin(this.#run.beginSteps(), this.#run, () => promise.isHeard);
       const promise: CallPromise<V> = new CallPromise(
         (resolve, reject) => void ended.then(resolve, reject),
       );

@@ -37,6 +37,8 @@ interface CallHistory {
 
 export class StepHistory {
   readonly marks: Mark[] = [];
+  /** The records of each `job.patched`, without inherited ones. */
+  readonly patches: Map<string, StepRecord[]> = new Map();
   /** The position of the last mark before a moment at which only one call was open. */
   lastAloneAt = -1;
   /** The time of the last old record. */
@@ -126,13 +128,21 @@ export class StepHistory {
     this.#records.set(place, { record, ms });
     if (kind === "child")
       this.#children.set(name, { count: this.endedChildren(name).count + 1, ms });
-    else if (kind === "signal" && problem === undefined) return;
+    else if (kind === "patch") this.#addPatch(record);
+    // A timeout after a rejection is no end. An `end` follows it, so that no successor inherits the rejected signals.
+    else if (kind === "reject" || (kind === "signal" && (problem === undefined || record.at > 0)))
+      return;
     else if (holdMs === undefined) {
       this.oldMs = ms;
       this.#old.add(name);
     } else if (kind === "skip") this.#skip(this.#callOf(name));
     else if (kind === "reopen") this.#reopen(this.#callOf(name));
     else this.#addOfCall(record, holdMs);
+  }
+
+  #addPatch(record: StepRecord): void {
+    const { name, order } = record;
+    if (order !== "none") this.patches.set(name, [...(this.patches.get(name) ?? []), record]);
   }
 
   #callOf(name: string): CallHistory {

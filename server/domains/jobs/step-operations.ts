@@ -19,8 +19,10 @@ import { sendOperation } from "../../api/operations/sending.ts";
 import { stepNameField, valueProblem } from "../../api/operations/step-fields.ts";
 import { dueKey, jobToken, originOfFailed, partsOfToken } from "../../state/commands/job-rows.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
+import { nextPlace } from "../../state/jobs/job-signals.ts";
 import { jobStateIn, restoresAttempts } from "../../state/jobs/job-state.ts";
 import {
+  hasNewKind,
   isOrdered,
   lineOf,
   linesIn,
@@ -92,10 +94,10 @@ async function readSteps(
   const state = held?.op === "get" && held.row !== null ? jobStateIn(held.row.value) : null;
   if (token !== undefined && state === null) return lostJob;
   const lines = pages?.op === "range" ? pages.rows.flatMap((row) => [...linesIn(row.value)]) : [];
-  const isOldWorker = state !== null && version < stepsVersion;
-  if (isOldWorker && lines.some(isOrdered))
+  const isOldWorker = state !== null && version < 2;
+  if (state !== null && version < stepsVersion && lines.some(isOldWorker ? isOrdered : hasNewKind))
     return badRequest(
-      "an older worker would misread the steps of this job; upgrade it to 2.0 or later",
+      "an older worker would misread the steps of this job; upgrade it to 3.0 or later",
       "version",
     );
   const origin = state?.failure && !isOldWorker && after === 0 ? originOfFailed(queue) : null;
@@ -105,10 +107,12 @@ async function readSteps(
   const inherited = recordsIn(
     "ok" in ofOrigin ? [] : ofOrigin.flatMap((page) => [...linesIn(page)]),
   );
+  const isInherited = ({ kind, at }: StepRecord): boolean =>
+    kind === "step" || (kind === "patch" && at === 0 && version >= stepsVersion);
   return {
     ok: true,
     records: recordsIn(lines.slice(after)),
-    inherited: origin === null ? undefined : inherited.filter(({ kind }) => kind === "step"),
+    inherited: origin === null ? undefined : inherited.filter(isInherited),
     retryMs: state?.retryMs && [...state.retryMs],
     count: lines.length,
     wallMs: clocksOf(node).wallMs,
@@ -119,14 +123,17 @@ async function readSteps(
 const stepRecord = namedObject("StepRecord", {
   kind: v.picklist(stepKinds),
   name: v.string(),
-  at: documented(natural, "The position of a child, or of the first one that a record has added."),
+  at: documented(
+    natural,
+    "The position of a signal or a child, or of the first child that a record has added.",
+  ),
   storedMs: optionalField(natural, "The wall time at which the record was stored."),
   untilMs: optionalField(natural, "The wall time at which a sleep or a wait ends."),
   ...contentProperties,
   problem: optionalField(v.picklist(stepProblems), "Why a wait or a child has no value."),
   error: optionalField(
     v.string(),
-    "The error of a `try`, or the last error of a child that has failed.",
+    "The error of a `try` or a `reject`, or the last error of a child that has failed.",
   ),
   count: optionalField(natural, "The number of children that this record has added."),
   total: optionalField(natural, "The number of all children with this name."),
@@ -149,7 +156,7 @@ const jobSteps = namedObject("JobSteps", {
   records: documented(v.array(stepRecord), "In the order of storing."),
   inherited: optionalField(
     v.array(stepRecord),
-    "With `token`, in a queue of failed jobs: the steps that the job has stored before it failed.",
+    "With `token`, in a queue of failed jobs: the steps and patches that the job has stored before it failed.",
   ),
   retryMs: optionalField(
     v.array(natural),
@@ -176,7 +183,7 @@ export const getSteps = operation({
     after: optionalField(countField(0, 1_000_000), "The number of records to leave out."),
     version: optionalField(
       countField(1, 1_000),
-      `With \`token\`: ${stepsVersion} if the worker follows records with \`holdMs\`. Otherwise it cannot read such records.`,
+      `With \`token\`: ${stepsVersion} if the worker follows all records. With 2, it cannot read a job that has a \`patch\` or a \`reject\`. Without it, it cannot read records with \`holdMs\` either.`,
     ),
   },
   answer: jsonKind("The records.", jobSteps),
@@ -200,7 +207,7 @@ export const stepsCommand = ownCommand({
       step.kind,
       renderKey(step.name),
       step.state,
-      contentText(step),
+      [contentText(step), step.error && renderKey(step.error)].filter(Boolean).join("  "),
     ]);
     if (rows.length === 0) return nothing("no steps", found.answer);
     const table = () => ({ header: ["since", "kind", "name", "state", "value"], rows });
@@ -212,7 +219,11 @@ export const stepsCommand = ownCommand({
 const signalled = namedObject("SignalledJob", {
   first: documented(
     v.boolean(),
-    "False if the job has had a signal or a timeout of this name. The request has then changed nothing.",
+    "False if the job has had a timeout of this name, or a signal that it has not rejected.",
+  ),
+  kept: optionalField(
+    v.boolean(),
+    "True if the signal is not first, but counts if the job rejects the earlier ones. Otherwise such a signal has changed nothing.",
   ),
   revision: natural,
 });
@@ -264,7 +275,8 @@ export const signalJob = operation({
     // Without a job, the request is still written, because its idempotency key may have a result.
     const token = jobToken(0, isAmbiguous ? hashedId("no job") : (own ?? idInKeys(id)));
     const storedMs = clocksOf(access.node).wallMs;
-    const line = lineOf({ kind: "signal", name, at: 0, storedMs, value });
+    const at = access.node.replica.hasNewSteps ? nextPlace : 0;
+    const line = lineOf({ kind: "signal", name, at, storedMs, value });
     const signal = transactionOf([], { op: "appendStep", queue, token, isSignal: true, line });
     const done = await access.store.transact(signal, call.once);
     if (!done.ok) {
@@ -272,7 +284,13 @@ export const signalJob = operation({
       return isAmbiguous && failure.code === unknownJob.code ? ambiguousId : failure;
     }
     const [result] = done.results;
-    return { ok: true, first: result?.op === "put" && result.created, revision: done.revision };
+    const first = result?.op === "put" && result.created;
+    return {
+      ok: true,
+      first,
+      ...(result?.op === "revision" && { kept: true }),
+      revision: done.revision,
+    };
   },
 });
 
@@ -301,6 +319,9 @@ export const signalCommand = ownCommand({
     }
     const done = await sendOperation(store, signalJob, { ...named, value }, { signal });
     if (!done.ok) return done;
+    const behind =
+      "kept behind an earlier signal of this name; it counts only if the job rejects that signal";
+    if (done.answer.kept === true) return nothing(behind, done.answer);
     return done.answer.first
       ? reply(`signalled, revision ${done.answer.revision}`, done.answer)
       : nothing("not signalled: the job has had a signal or a timeout of this name", done.answer);

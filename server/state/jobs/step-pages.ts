@@ -7,7 +7,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { stepKinds, type StepRecord } from "../../../client/wire/step-records.ts";
+import { newKinds, stepKinds, type StepRecord } from "../../../client/wire/step-records.ts";
 import { decodeJson, isCount } from "../../base/json.ts";
 import type { Index } from "../../raft/entry.ts";
 import { jobValueKey } from "../commands/job-rows.ts";
@@ -51,6 +51,10 @@ const bufferOf = ({ buffer, byteOffset, byteLength }: Uint8Array): Buffer =>
 
 /** Whether a page or a line has a record that a worker of 1.4.0 would misread. */
 export const isOrdered = (lines: Uint8Array): boolean => bufferOf(lines).includes(',"holdMs":');
+
+/** Whether a page or a line has a record that a worker of 2.0.0 would misread. */
+export const hasNewKind = (lines: Uint8Array): boolean =>
+  newKinds.some((kind) => bufferOf(lines).includes(`${kindField}${kind}"`));
 
 export const isOfSignal = (line: Uint8Array): boolean =>
   bufferOf(line).includes(`${kindField}signal"`);

@@ -21,6 +21,7 @@ import {
 import type { Row } from "../commands/row.ts";
 import type { AppendStepOperation, TransactionOperationResult } from "../commands/transaction.ts";
 import type { RowReader, Rows } from "../rows/rows.ts";
+import { addSignal, nextPlace } from "./job-signals.ts";
 import { jobStateIn, steppedState, untracedStateIn } from "./job-state.ts";
 import {
   appendLine,
@@ -50,6 +51,15 @@ export function appendStep(
   const state = held && (hasRecords ? jobStateIn : untracedStateIn)(held.value);
   if (isSignal && !isUnfinished(rows, queue, id)) return rejected("jobUnknown", null);
   if (!isSignal && state?.isTaken !== true) return rejected("jobLost", null);
+  const signal = isSignal ? recordIn(line) : null;
+  if (signal?.kind === "signal" && signal.at === nextPlace) {
+    const fate = addSignal(rows, { pages: new StepPages(rows, queue, id), signal }, revision);
+    if (fate === "full") return rejected("stepsFull", null, stepsBytesMax);
+    // A result of the kind `revision` says that the signal is kept.
+    return fate === "kept"
+      ? { op: "revision", revision }
+      : { op: "put", created: fate === "first", revision };
+  }
   const problem = addLine(rows, { queue, id, isSignal, line }, revision);
   if (problem === "full") return rejected("stepsFull", null, stepsBytesMax);
   if (problem === "stored")

@@ -54,7 +54,7 @@ const withoutWrites = {
   jobs: "adding count status get list result schedules progress",
   stream: "appending creating closing info read respond",
   addedJob: "result",
-  job: "text json step sleep waitFor children defer output progress",
+  job: "text json step sleep waitFor children patched defer output progress",
   objects: "index list rows pending failed",
   keyv: "get getMany iterator on",
   sessions: "get length all",

@@ -2,8 +2,10 @@
  * Runs a drawn handler (`handlers.ts`) on simulated nodes: once whole, and then once for each *boundary*. A boundary is the
  * start or the end of a call or of a step's function. There the run is *cut*: it freezes and gives its job back, and its writes
  * in flight may or may not arrive. Responses to writes are lost too, and each fifth seed has shards.
+ * Each third seed has a patch before each wait and after each lookup, and a wrong signal before each correct one.
  */
 
+import * as v from "valibot";
 import type { Client, ResumableJob, StepTransaction } from "../../../client/client.ts";
 import type { StepRecord } from "../../../client/wire/step-records.ts";
 import { simulate, type Lab } from "../../../lab/simulate.ts";
@@ -72,6 +74,10 @@ class CutJobs {
     return [whole, ...cut].filter((fault) => fault !== null);
   }
 
+  get #isPatched(): boolean {
+    return this.#seed % 3 === 1;
+  }
+
   #rest(msMax: number): Promise<void> {
     return this.#lab.sleep(Math.ceil(msMax * this.#random.float()));
   }
@@ -83,6 +89,7 @@ class CutJobs {
     const signals = leavesOf(this.#tree).map(async ({ id: name, op, signalMs }) => {
       if (op !== "wait" || signalMs === null) return;
       await lab.sleep(signalMs);
+      if (this.#isPatched) await jobs.signal(id, name, "wrong").catch(() => {});
       await jobs.signal(id, name).catch(() => {});
     });
     const result = await jobs.result(id, { wait: "25s" }).catch(() => null);
@@ -132,6 +139,12 @@ class CutJobs {
         }),
       );
     };
+    const patch = async (name: string): Promise<void> => {
+      if (!(await around(() => job.patched(name)))) throw new Error(`${name} is not patched`);
+    };
+    const waiting = <T>(name: string, call: () => Promise<T>): Promise<T> =>
+      this.#isPatched ? patch(name).then(() => around(call)) : around(call);
+    const terms = { timeout: "600ms", schema: this.#isPatched ? v.undefined() : undefined };
     return interpret(this.#tree, {
       step: (name, leaf) =>
         step(name, async () => {
@@ -142,10 +155,11 @@ class CutJobs {
           throw new Error(`!${name}`);
         }),
       outer: step,
-      lookup: () => this.#rest(400),
-      sleep: (name, ms) => around(() => job.sleep(name, ms)),
-      children: (name) => around(() => job.children(name, this.#kv.jobs(parts), ["a", "b"])),
-      wait: ({ id }) => around(() => job.waitFor(id, { timeout: "600ms" }).then(Boolean)),
+      lookup: (name) =>
+        this.#isPatched ? this.#rest(400).then(() => patch(name)) : this.#rest(400),
+      sleep: (name, ms) => waiting(name, () => job.sleep(name, ms)),
+      children: (name) => waiting(name, () => job.children(name, this.#kv.jobs(parts), ["a", "b"])),
+      wait: ({ id }) => waiting(id, () => job.waitFor(id, terms).then(Boolean)),
     });
   }
 }

@@ -213,15 +213,14 @@ story("a worker of failed jobs gets the results of the stored steps", async (lab
   assert.equal(seen, ["seat 7", "done"]);
 });
 
-story("a schema checks the value of a signal", async (lab) => {
+story("a schema gives the value of a signal", async (lab) => {
   const options = { ...long, schema: v.object({ by: v.pipe(v.string(), v.trim()) }) };
-  const { jobs, end } = await start(lab, async (job) => [
-    (await job.waitFor("good", options))?.value.by,
-    await job.waitFor("bad", options).catch((error: KvError) => error.code),
-  ]);
-  await jobs.signal("j", "good", { by: " sales " });
-  await jobs.signal("j", "bad", { by: 7 });
-  assert.equal(await end(), ["sales", "undecodable"]);
+  const { jobs, end } = await start(
+    lab,
+    async (job) => (await job.waitFor("go", options))?.value.by,
+  );
+  await jobs.signal("j", "go", { by: " sales " });
+  assert.is(await end(), "sales");
 });
 
 // ------------------------------------------------------------------ work outside steps

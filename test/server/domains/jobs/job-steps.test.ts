@@ -94,6 +94,36 @@ test("a repeated signal keeps its result, also after its job has ended", async (
   assert.equal([await send("one"), (await send("three")).status], [first, 404]);
 });
 
+test("later signals are kept until the wait is over, and one follows a rejection", async () => {
+  const { scene, token, step } = await takenScene();
+  const send = async (value: unknown) => {
+    const { first, kept } = await scene.ok("POST", "q/signal", { id: "j", name: "a", value });
+    return first === true ? "first" : kept === true ? "kept" : "dropped";
+  };
+  const store = (fields: object) =>
+    scene.ok("POST", "/v1/txn", { then: [{ ...step, holdMs: 0, ...fields }] });
+  const fates = [await send(1), await send(1), await send(2), await send("x".repeat(40_000))];
+  assert.equal(fates, ["first", "dropped", "kept", "dropped"]);
+  assert.is((await scene.ask("GET", `q/steps?token=${token}&version=2`)).status, 200);
+  for (const at of [0, 1]) await store({ kind: "reject", at });
+  assert.is((await scene.ask("GET", `q/steps?token=${token}&version=2`)).status, 400);
+  assert.is(await send("x".repeat(40_000)), "first");
+  await store({ kind: "end" });
+  assert.is(await send(3), "dropped");
+});
+
+test("during a hold, the nodes keep no later signal, and take no new kind of record", async () => {
+  const { scene, step } = await takenScene(new JobScene({ featuresOf: "2.0.0" }));
+  for (const value of [1, 2]) await scene.ok("POST", "q/signal", { id: "j", name: "a", value });
+  for (const kind of ["reject", "patch"]) {
+    const { json } = await scene.ask("POST", "/v1/txn", {
+      then: [{ ...step, kind, at: 0, holdMs: 0 }],
+    });
+    assert.match(String(json["detail"]), "release-3");
+  }
+  assert.is((await scene.ok("GET", "q/steps?id=j"))["count"], 1);
+});
+
 async function parentScene(given?: JobScene) {
   const { scene, token, step } = await takenScene(given);
   const then = [{ ...step, kind: "children", at: 0, total: 2 }, child, child];

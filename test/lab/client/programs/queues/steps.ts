@@ -4,9 +4,11 @@
  *
  * - The write of a step counts once, and every run gets the result that was committed with it.
  * - No step reaches a later job with the same id, and no page outlives its job.
- * - Each signal wakes its job, and each child is added once.
+ * - Each signal wakes its job, also after one that does not fit its schema. Each child is added once.
+ * - A job that has only run code with a patch gets true.
  */
 
+import * as v from "valibot";
 import type { Client, ResumableJob } from "../../../../../client/client.ts";
 import { claim } from "../../../../../lab/world/trace.ts";
 import { pageOfKey } from "../../../../../server/state/jobs/step-pages.ts";
@@ -70,7 +72,8 @@ class Orders {
       const text = this.#present.get(id);
       const codes = ["not_found"] as const;
       const isCancelled = scene.chance(0.1);
-      const call = isCancelled ? jobs.cancel(id, { running: true }) : jobs.signal(id, "go");
+      if (scene.chance(0.3)) await scene.ending("signalling", jobs.signal(id, "go", 0), { codes });
+      const call = isCancelled ? jobs.cancel(id, { running: true }) : jobs.signal(id, "go", true);
       const ending = await scene.ending(isCancelled ? "cancelling" : "signalling", call, { codes });
       if ("error" in ending || isCancelled) continue;
       const isStill = (): boolean => text !== undefined && this.#present.get(id) === text;
@@ -140,8 +143,9 @@ class Orders {
     };
     await step("charge");
     await job.sleep("rest", scene.random.below(300));
-    const answer = await job.waitFor("go", { timeout: "1d" });
+    const answer = await job.waitFor("go", { timeout: "1d", schema: v.boolean() });
     claim(answer !== undefined, () => `the wait of ${text} has ended early`);
+    claim(await job.patched("pack"), () => `${text} has passed a patch without asking`);
     const values = [`${text}/0`, `${text}/1`];
     const packing = job.children("pack", kv.jobs(parts), values, options);
     const [ends] = await Promise.all([packing, step("label"), step("bill")]);
