@@ -45,6 +45,17 @@ export class JobCodecs {
     );
   }
 
+  /** Whether every reader of the queue can read its values. A codec of the program may encrypt them. */
+  get storesPlainValues(): boolean {
+    return this.#values === undefined || jsonArgumentsOf(this.#values) !== undefined;
+  }
+
+  /** Throws the error of the codec. */
+  decodedValue(stored: StoredJson): unknown {
+    const value = bytesOfJson(stored);
+    return this.#values === undefined ? value : this.#values.decode(value);
+  }
+
   /** The value for a new job, and its options with the content type of the codec. */
   encoded<O extends { readonly contentType?: string }>(value: unknown, options: O): [Value, O] {
     const codec = this.#values;
