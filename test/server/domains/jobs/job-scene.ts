@@ -17,6 +17,15 @@ export function testScene(name: string, run: (scene: JobScene) => Promise<void>)
   test(name, () => run(new JobScene()));
 }
 
+/** A store of this version with the rows that `write` has stored by the rules of 2.0.0. */
+export async function upgraded(write: (scene: JobScene) => Promise<unknown>): Promise<JobScene> {
+  const [held, scene] = [new JobScene({ featuresOf: "2.0.0" }), new JobScene()];
+  await write(held);
+  for (const row of held.store.rows.values()) scene.store.plantRow(row);
+  scene.store.timeMs = held.store.timeMs + 1;
+  return scene;
+}
+
 /** A store whose time goes on only when the test says so. */
 export class JobScene {
   readonly store: TestStore;
@@ -97,7 +106,10 @@ export class JobScene {
   /** A `path` without a leading slash is below `/v1/jobs/`. */
   async ask(method: string, path: string, body?: object, more: JobJson = {}) {
     const headers = { "content-type": "application/json", ...more };
-    const init = body === undefined ? { method } : { method, headers, body: JSON.stringify(body) };
+    const init =
+      body === undefined
+        ? { method, headers: more as Record<string, string> }
+        : { method, headers, body: JSON.stringify(body) };
     const response = await this.#app.request(
       `http://localhost${path.startsWith("/") ? "" : "/v1/jobs/"}${path}`,
       init,
