@@ -80,9 +80,11 @@ interface StagedJob {
 export function jobButtons(view: OpenView, { queue, job, stage }: StagedJob): HTMLElement[] {
   const { id, uniqueId = id } = job;
   const subject = `job ${keyText(id)}${uniqueId === id ? "" : ` (${uniqueId})`}`;
-  const retry = async () =>
-    (await retryJob(queue, job, view.signal)) &&
-    h("span", "Job ", jobLink(queue, job), " is due again.");
+  const retry = async () => {
+    const { retried, outdated } = await retryJob(queue, job, view.signal);
+    if (outdated) return `Deleted ${subject}, because its id has a newer value.`;
+    return retried > 0 && h("span", "Job ", jobLink(queue, job), " is due again.");
+  };
   const remove = async () => {
     const text =
       "It will not be done. If it has unfinished children, they are deleted too. This cannot be undone.";

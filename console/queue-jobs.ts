@@ -140,13 +140,13 @@ export async function deleteJob(
   return (await change<{ cancelled: boolean }>(path, { method: "DELETE", signal })).cancelled;
 }
 
-/** Moves a failed job back to its queue, with its options. Resolves to false if the job has changed or ended. */
-export async function retryJob(
+/** Moves a failed job back to its queue, with its options. `retried` is 0 if the job has changed or ended, or was deleted as `outdated`. */
+export function retryJob(
   queue: string,
   job: ShownJob,
   signal: AbortSignal,
-): Promise<boolean> {
+): Promise<{ readonly retried: number; readonly outdated?: number }> {
   const { id, uniqueId = id, revision } = job;
   const request = { method: "POST", body: { id: uniqueId, revision }, signal } as const;
-  return (await change<{ retried: number }>(queuePath(queue, "retry"), request)).retried > 0;
+  return change(queuePath(queue, "retry"), request);
 }

@@ -85,8 +85,12 @@ const withRecord: Rule = (row, parent, name) => {
 };
 
 /** The head of a job's output names the queue. */
-const withStream: Rule = (row, parent, name) => {
-  const head = isHeadKey(row.key) ? headOf(row) : null;
+const withStream: Rule = (row, parent, name) =>
+  (isHeadKey(row.key) ? withOwner : byName)(row, parent, name);
+
+/** The row is the head of a stream, or has fields of a head. */
+const withOwner: Rule = (row, parent, name) => {
+  const head = headOf(row);
   if (head?.owner === undefined) return byName(row, parent, name);
   const json = JSON.stringify({ ...head, owner: parent.plan.renames.owner(head.owner) });
   return byName({ ...row, value: new TextEncoder().encode(json) }, parent, name);
@@ -154,6 +158,7 @@ export const hiddenRules: ReadonlyMap<string, Rule> = new Map(
     group: withState(() => jobGroupLanes),
     steps: withQueue,
     stream: withStream,
+    "stream-output": withOwner,
     // The row without a name makes the sweep run.
     "stream-sweep": (row, parent, name) => (name === "" ? toAll : byName)(row, parent, name),
     series: byName,

@@ -123,7 +123,15 @@ export const retryJobsOperation = operation({
   },
   answer: writtenKind(
     "The number of jobs that were moved.",
-    namedObject("RetriedJobs", { retried: natural, more: v.boolean(), before: natural }),
+    namedObject("RetriedJobs", {
+      retried: natural,
+      outdated: optionalField(
+        natural,
+        "The number of debounced jobs that were deleted instead, because a newer job of their id takes their place.",
+      ),
+      more: v.boolean(),
+      before: natural,
+    }),
   ),
   async run(_, { queue, id, revision, before }, call) {
     if (revision !== undefined && id === undefined)
@@ -131,6 +139,11 @@ export const retryJobsOperation = operation({
     return retryJobs(accessTo(queue, call), { id, revision, beforeMs: before }, call.once);
   },
 });
+
+const outdatedText = (count: number): string =>
+  count === 0
+    ? ""
+    : `; deleted ${counted(count, "debounced job", "debounced jobs")} whose id has a newer value`;
 
 /** The command sends as many requests as the failed jobs need. */
 export const retryCommand = ownCommand({
@@ -140,7 +153,7 @@ export const retryCommand = ownCommand({
   words: ["queue", "id"],
   isWrite: true,
   async run(store, { queue, id }, signal) {
-    let retried = 0;
+    let [retried, outdated] = [0, 0];
     for (let before: number | undefined, more = true; more;) {
       const done = await sendOperation(
         store,
@@ -148,15 +161,19 @@ export const retryCommand = ownCommand({
         { queue, id, before },
         { signal },
       );
-      if (!done.ok && retried === 0) return done;
-      if (!done.ok)
-        return partlyApplied(done, `${counted(retried, "job was", "jobs were")} retried`);
+      if (!done.ok && retried + outdated === 0) return done;
+      if (!done.ok) {
+        const moved = `${counted(retried, "job was", "jobs were")} retried`;
+        return partlyApplied(done, moved + outdatedText(outdated));
+      }
       retried += done.answer.retried;
+      outdated += done.answer.outdated ?? 0;
       ({ before, more } = done.answer);
     }
-    return id !== undefined && retried === 0
-      ? nothing("not retried: no failed job has this id", { retried })
-      : reply(`retried ${counted(retried, "job", "jobs")}`, { retried });
+    const counts = { retried, outdated: outdated || undefined };
+    return id !== undefined && retried + outdated === 0
+      ? nothing("not retried: no failed job has this id", counts)
+      : reply(`retried ${counted(retried, "job", "jobs")}${outdatedText(outdated)}`, counts);
   },
 });
 

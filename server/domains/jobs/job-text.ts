@@ -68,7 +68,9 @@ function jobGroupText({ group, groupMax, waitsInGroup, holdsUp }: JobInfo): stri
 /** Empty unless the job is suspended. */
 function waitText({ waitsFor, waitingSinceMs = 0 }: JobInfo): string {
   if (waitsFor === undefined) return "";
-  return `for ${waitsFor.map((name) => renderKey(name)).join(", ")} since ${dateText(waitingSinceMs)}`;
+  const subject =
+    waitsFor.map((name) => renderKey(name)).join(", ") || "an earlier job with its id";
+  return `for ${subject} since ${dateText(waitingSinceMs)}`;
 }
 
 export const jobFacts = (job: JobInfo) => ({

@@ -48,6 +48,8 @@ export interface JobState {
   readonly isGivenBack?: true;
   /** A worker of 1.4.0 has asked for the job, and would misread its steps. `jobStateIn` leaves this field out, so the next take drops it. */
   readonly isWithheld?: true;
+  /** A newer job of the id of this failed job has begun. Only `jobs/debounced-jobs.ts` reads this field, because a move by the rules of 2.0.0 must drop it. */
+  readonly isOutdated?: true;
   /** The number of leases that had run out when the job was last taken. */
   readonly lostLeases?: number | undefined;
   /** Pauses after a failed try, in milliseconds. After the last one, the job fails for good. Without them, it never does. */

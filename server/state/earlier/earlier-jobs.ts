@@ -1,4 +1,4 @@
-/** Jobs before the features `job-records` (2.0.0), `step-records` and `job-groups` (1.4.0), `job-turns` (1.2.0) and `job-options` (1.1.0). */
+/** Jobs before the features `release-3` (3.0.0), `job-records` (2.0.0), `step-records` and `job-groups` (1.4.0), `job-turns` (1.2.0) and `job-options` (1.1.0). */
 
 import { decodeJson } from "../../base/json.ts";
 import {
@@ -10,12 +10,13 @@ import {
 } from "../commands/job-rows.ts";
 import type { JobObservers } from "./jobs/indexed-jobs.ts";
 import { jobRulesOf, keyedRules, type KeyedRules } from "./jobs/keyed-rules.ts";
-import type { JobRules } from "../jobs/job-rules.ts";
+import { earlierRecordRules } from "./job-returns.ts";
+import { jobRulesOfRecords, type JobRules } from "../jobs/job-rules.ts";
 import { fieldsOf, firstFields, takenState, usesSteps } from "../jobs/job-state.ts";
 import type { Feature } from "../features/known-features.ts";
 
 export function earlierJobRules(newest: JobRules, has: (feature: Feature) => boolean): JobRules {
-  if (has("job-records")) return newest;
+  if (has("job-records")) return has("release-3") ? newest : jobRulesOfRecords(earlierRecordRules);
   let rules = keyedRules;
   if (!has("step-records")) rules = beforeSteps(rules);
   if (!has("job-groups")) rules = beforeJobGroups(rules);

@@ -8,7 +8,7 @@
  *
  *   1. `applyCommand` asks `../rules.ts` for the `Rules` of the configuration as of the entry.
  *   2. `Rules` begins with the functions of this version (`../keys/newest-rules.ts`).
- *   3. For each feature of the baseline that the configuration lacks, this file replaces the members that it changed.
+ *   3. For each feature that the configuration lacks, this file replaces the members that it changed.
  *
  * | without the feature | an entry | file |
  * |---|---|---|
@@ -19,6 +19,8 @@
  * | `series-blocks` | merges values at once, into plain pages | `plain-series.ts` |
  * | `job-options`, `job-turns`, `job-groups`, `step-records` | ignores newer fields and tokens of jobs | `earlier-jobs.ts` |
  * | `job-records` | stores a job as keys | `jobs/` |
+ * | `release-3`, which a hold to 2.0.0 lacks too | lets a newer debounced job pass an older one, and opens no output in a retry | `job-returns.ts` |
+ * | `release-3` | lets an open output expire | this file |
  *
  * The other features of the baseline only allow new commands, which earlier logs do not contain.
  *
@@ -45,6 +47,7 @@ export function withEarlierRules(newest: Rules, has: (feature: Feature) => boole
     ...(!has("unlimited-expiry") && { deadlinesMax }),
     ...(!has("exact-lease-counts") && { putProblem: attachProblem }),
     ...(!has("series-blocks") && { runSeriesCommand: runPlainSeriesCommand }),
+    ...(!has("release-3") && { outlivesDeadline: () => false }),
     jobs: earlierJobRules(newest.jobs, has),
   };
 }

@@ -1,71 +1,207 @@
 /**
- * A *debounced* job has an id with `idUntil: "taken"` (`reused-ids.ts`). The newest value of such an id must commit last. So
+ * A *debounced* job has an id with `idUntil: "taken"`. The newest value of such an id must commit last. The ids in the keys tell
+ * which job is older (`reused-ids.ts`), so the rules do not depend on how a job has returned to its queue.
  *
- *   1. a further add replaces the value of the job that waits (`job-moves.ts`), and
- *   2. a take *defers* a job while another job of its id has begun. The job is suspended without a deadline, and keeps its priority.
- *      It is due again in the entry after which the queue has no other job of its id.
+ *   1. A further add replaces the value of the job that waits (`job-moves.ts`).
+ *   2. A take *defers* a job while the queue has an older job of its id. The job is suspended without a deadline, and keeps its
+ *      priority. It is due again in the entry after which it is the oldest one.
+ *   3. With a `groupMax` of 1, a deferred job keeps its place, like any suspended job. If the older job waits behind it in the
+ *      group, that job runs in this place.
+ *   4. A job is *outdated* once a newer job of its id has begun, and never runs again. A failed job gets a mark, so that it stays
+ *      for operators until a retry deletes it. A job in the queue is deleted: only 2.0.0 and imports leave one there.
  *
- * A group of one would do the same, but a group allows neither a delay nor a priority.
+ * A group of one would order the jobs too, but a group allows neither a delay nor a priority.
  */
 
+import { decodeJson } from "../../base/json.ts";
 import type { Index } from "../../raft/entry.ts";
-import { logLane, neverMs, priorityOf, wallLane } from "../commands/job-rows.ts";
+import {
+  failedQueue,
+  isInJobGroupLane,
+  logLane,
+  neverMs,
+  priorityOf,
+  wallLane,
+} from "../commands/job-rows.ts";
+import type { Rows } from "../rows/rows.ts";
+import { isApart, isApartIfSuspended, rejoin } from "./job-groups.ts";
 import { jobAt, type Job } from "./job-record.ts";
-import { hasBegun } from "./job-state.ts";
+import { fieldsOf, hasBegun } from "./job-state.ts";
 import type { Jobs } from "./job-table.ts";
-import { isDebounced, stemOfId } from "./reused-ids.ts";
+import { firstIdIn, isDebounced, isNewerId, rangesOfStem, stemOfId } from "./reused-ids.ts";
 import type { JobReader } from "./stored-jobs.ts";
 
-/** Maximum number of jobs of one id that a search looks at. Only retries of failed jobs give an id more than two. */
-const siblingsMax = 64;
-
-/** The jobs in the queue that have the program's id of this job, the newest first. */
-function jobsOfId(jobs: JobReader, { queue, id }: Job): Job[] {
-  const ids: string[] = [];
-  for (const each of jobs.idsWith(queue, stemOfId(id))) if (ids.push(each) === siblingsMax) break;
-  return ids.flatMap((each) => jobs.find(queue, each) ?? []);
+/** Follows the debounced jobs of one entry. */
+export interface DebounceUpkeep {
+  /** Call it before each change of a job. */
+  change(before: Job | null, after: Job | null): void;
+  /** Call it for a job that gets another value. */
+  refill?(job: Job): void;
+  /** Call it after the last change of the command, and before the upkeep of removed jobs. */
+  outdate?(jobs: Jobs, revision: Index): void;
+  /** Call it last. */
+  release(jobs: Jobs, moment: LogMoment): void;
 }
 
+export interface LogMoment {
+  readonly nowMs: number;
+  readonly revision: Index;
+}
+
+export interface WallMoment {
+  readonly wallMs: number;
+  readonly revision: Index;
+}
+
+/** Maximum number of jobs of one id that a search looks at. */
+export const siblingsMax = 64;
+
+/** The ids in the keys of the jobs in a queue that share the program's id with `id`, the newest first. */
+function idsOfId(jobs: JobReader, queue: string, id: string): string[] {
+  const ids: string[] = [];
+  for (const each of jobs.idsWith(queue, stemOfId(id))) if (ids.push(each) === siblingsMax) break;
+  return ids;
+}
+
+/** The jobs in the queue that have the program's id of this job, the newest first. */
+export const jobsOfId = (jobs: JobReader, { queue, id }: Job): Job[] =>
+  idsOfId(jobs, queue, id).flatMap((each) => jobs.find(queue, each) ?? []);
+
+/** A program may choose a plain id that begins with the stem. */
+const siblingsOf = (jobs: JobReader, job: Job): Job[] =>
+  jobsOfId(jobs, job).filter(({ state }) => state.id !== undefined);
+
 /** Every other suspension has a deadline or a `wakeAt`. */
-const isDeferred = ({ dueMs, state: { suspension } }: Job): boolean =>
+export const isDeferred = ({ dueMs, state: { suspension } }: Job): boolean =>
   dueMs === neverMs && suspension !== undefined && suspension.wakeAt === undefined;
 
-/** Call it for a job that a take has chosen. Returns false if the job may be taken. */
-export function defer(
-  jobs: Jobs,
-  job: Job,
-  { wallMs, revision }: { readonly wallMs: number; readonly revision: Index },
-): boolean {
-  if (!isDebounced(job) || hasBegun(job.state)) return false;
-  if (!jobsOfId(jobs, job).some(({ state }) => hasBegun(state))) return false;
-  const state = { ...job.state, suspension: { waitsFor: [], sinceMs: wallMs } };
+export function deferredJob(job: Job, { wallMs, revision }: WallMoment, apart = false): Job {
+  const suspension = { waitsFor: [], sinceMs: wallMs, isApart: apart || undefined };
+  const state = { ...job.state, suspension };
   const to = { lane: wallLane(priorityOf(job.lane)), dueMs: neverMs, ordinal: 0, state };
-  jobs.change(job, jobAt(job, to, revision));
+  return jobAt(job, to, revision);
+}
+
+export function dueJob(job: Job, { nowMs, revision }: LogMoment): Job {
+  const state = { ...job.state, suspension: undefined };
+  const to = { lane: logLane(priorityOf(job.lane)), dueMs: nowMs, ordinal: 0, state };
+  return jobAt(job, to, revision);
+}
+
+/** Rule 2. Call it for a job that a take has chosen. Returns false if the job may be taken. */
+export function defer(jobs: Jobs, job: Job, moment: WallMoment): boolean {
+  // A retry would not find a deferred job among the failed jobs.
+  if (!isDebounced(job) || hasBegun(job.state) || job.state.failure !== undefined) return false;
+  if (firstToRun(siblingsOf(jobs, job))?.id === job.id) return false;
+  jobs.change(job, deferredJob(job, moment, isApartIfSuspended(job.state)));
   return true;
 }
 
-/** Collects the ids whose deferred jobs one entry may make due. */
-export class DeferredJobs {
-  readonly #touched: Job[] = [];
+/** After an import, two jobs of an id may be equally old. */
+const firstToRun = (all: readonly Job[]): Job | undefined =>
+  all.findLast(({ state }) => hasBegun(state)) ?? all.at(-1);
+
+const hasMark = ({ state, stateBytes }: Job): boolean =>
+  state.failure !== undefined && fieldsOf(decodeJson(stateBytes))["isOutdated"] === true;
+
+/** Rule 4. Whether a retry must not move this failed job back to `queue`. Jobs that 2.0.0 has outdated have no mark. */
+export function isOutdated(rows: Rows, job: Job, queue: string): boolean {
+  if (!isDebounced(job)) return false;
+  if (hasMark(job)) return true;
+  const jobs = rows.jobs as Jobs;
+  const ids = [
+    ...[queue, job.queue].flatMap((each) => idsOfId(jobs, each, job.id)),
+    ...rangesOfStem(queue, job.id).flatMap((range) => firstIdIn(rows, range) ?? []),
+  ];
+  return ids.some((id) => isNewerId(id, job.id) && !mayRunBefore(job, jobs.find(queue, id)));
+}
+
+/** If the newer job held up another group while it waits, two ids that have swapped their groups would wait for each other. */
+function mayRunBefore({ state: { group } }: Job, newer: Job | null): boolean {
+  if (newer === null || hasBegun(newer.state)) return false;
+  return group === undefined || newer.state.groupMax !== 1 || newer.state.group === group;
+}
+
+/** An id that one entry has changed. */
+interface ChangedId {
+  /** Any job of the id. */
+  readonly job: Job;
+  /** The newest job that was seen to have begun. It may have ended since. */
+  begunId: string | null;
+}
+
+export class DebouncedJobs implements DebounceUpkeep {
+  /** By queue and stem. */
+  readonly #changed = new Map<string, ChangedId>();
+  /** The ids in the keys of new jobs. Such a job may have the number of a job that the entry has ended. */
+  readonly #added = new Set<string>();
+  /** The failed jobs whose move has dropped their mark. */
+  readonly #unmarked: Job[] = [];
 
   change(before: Job | null, after: Job | null): void {
-    // An import may lack the job that a deferred job waits for.
-    const job = after === null ? before : isDeferred(after) ? after : null;
-    if (job !== null && isDebounced(job)) this.#touched.push(job);
+    const job = (after ?? before) as Job;
+    if (job.state.id === undefined || stemOfId(job.id) === job.id) return;
+    const changed = this.#changedId(job);
+    for (const each of [before, after]) if (each !== null) noteIfBegun(changed, each);
+    if (before === null) this.#added.add(job.id);
+    else if (after !== null && hasMark(before)) this.#unmarked.push(after);
   }
 
-  /** Call it after the last change of the command. The oldest job goes first. */
-  release(
-    jobs: Jobs,
-    { nowMs, revision }: { readonly nowMs: number; readonly revision: Index },
-  ): void {
-    for (const touched of this.#touched.splice(0)) {
-      const all = jobsOfId(jobs, touched);
-      const job = all.at(-1);
-      if (job === undefined || !all.every(isDeferred)) continue;
-      const state = { ...job.state, suspension: undefined };
-      const to = { lane: logLane(priorityOf(job.lane)), dueMs: nowMs, ordinal: 0, state };
-      jobs.change(job, jobAt(job, to, revision));
+  /** A group that 2.0.0 has stopped has no other change. */
+  refill(job: Job): void {
+    if (isDebounced(job)) this.#changedId(job);
+  }
+
+  #changedId(job: Job): ChangedId {
+    const key = `${job.queue}\0${stemOfId(job.id)}`;
+    let changed = this.#changed.get(key);
+    if (changed === undefined) this.#changed.set(key, (changed = { job, begunId: null }));
+    return changed;
+  }
+
+  /** Rule 4. */
+  outdate(jobs: Jobs, revision: Index): void {
+    for (const { queue, id } of this.#unmarked.splice(0))
+      mark(jobs, jobs.find(queue, id), revision);
+    for (const changed of this.#changed.values()) {
+      const all = siblingsOf(jobs, changed.job);
+      for (const job of all) noteIfBegun(changed, job);
+      const { begunId } = changed;
+      if (begunId === null) continue;
+      const isOlder = (id: string): boolean => isNewerId(begunId, id) && !this.#added.has(id);
+      for (const job of all) if (isDebounced(job) && isOlder(job.id)) jobs.change(job, null);
+      const failed = failedQueue(changed.job.queue);
+      // The jobs before a marked job have got their marks earlier.
+      for (const id of idsOfId(jobs, failed, begunId).filter(isOlder))
+        if (!mark(jobs, jobs.find(failed, id), revision)) break;
+    }
+  }
+
+  /** Rules 2 and 3. */
+  release(jobs: Jobs, moment: LogMoment): void {
+    for (const changed of this.#changed.values()) {
+      const all = siblingsOf(jobs, changed.job);
+      const job = firstToRun(all);
+      if (job === undefined || !(isDeferred(job) || waitsBehindDeferred(job, all))) continue;
+      if (!rejoin(jobs, job, moment.revision)) jobs.change(job, dueJob(job, moment));
     }
   }
 }
+
+/** The attempts of a failed job are those of the workers of failed jobs, so they outdate nothing. */
+function noteIfBegun(changed: ChangedId, { id, state }: Job): void {
+  if (state.failure !== undefined || !hasBegun(state)) return;
+  if (changed.begunId === null || isNewerId(id, changed.begunId)) changed.begunId = id;
+}
+
+/** Returns false if the job has the mark already. */
+function mark(jobs: Jobs, job: Job | null, revision: Index): boolean {
+  if (job === null || !isDebounced(job)) return true;
+  if (hasMark(job)) return false;
+  jobs.change(job, jobAt(job, { ...job, state: { ...job.state, isOutdated: true } }, revision));
+  return true;
+}
+
+const waitsBehindDeferred = ({ lane, state }: Job, all: readonly Job[]): boolean =>
+  isInJobGroupLane(lane) &&
+  all.some((each) => isDeferred(each) && !isApart(each) && each.state.group === state.group);

@@ -33,6 +33,7 @@ import {
   type Job,
   type QueuedJob,
 } from "./job-record.ts";
+import type { RecordRules } from "./job-rules.ts";
 import { jobStateIn } from "./job-state.ts";
 import { JobTable } from "./job-table.ts";
 import { JobView, stateRowOf } from "./job-view.ts";
@@ -47,16 +48,18 @@ export interface JobEntry {
 export class JobKeys extends JobView {
   readonly #rows: Rows;
   readonly #entry: JobEntry;
+  readonly #rules: RecordRules;
   /** Null until the entry concerns a job. */
   #parts: { readonly table: JobTable; readonly observers: JobObservers } | null = null;
   /** The jobs whose state was deleted, by the key of their record. */
   #leaving: Map<string, Job> | null = null;
   #hiddenRows: Rows | null = null;
 
-  constructor(rows: Rows, entry: JobEntry) {
+  constructor(rows: Rows, entry: JobEntry, rules: RecordRules) {
     super(rows);
     this.#rows = rows;
     this.#entry = entry;
+    this.#rules = rules;
   }
 
   /** The rows for records and orders. */
@@ -67,7 +70,7 @@ export class JobKeys extends JobView {
 
   get #open(): { readonly table: JobTable; readonly observers: JobObservers } {
     if (this.#parts !== null) return this.#parts;
-    const observers = new JobObservers(this, this.#entry.revision);
+    const observers = new JobObservers(this, this.#entry.revision, this.#rules);
     const entry = { revision: this.#entry.revision, unwatched: this.#hidden };
     const table = new JobTable({ rows: this.#rows, ...entry, observer: observers });
     return (this.#parts = { table, observers });

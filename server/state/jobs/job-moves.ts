@@ -15,7 +15,7 @@
  * | `fail` | taken | the queue of failed jobs, or its `keysIfFailed` |
  * | `expire` | due, after its last lease | as `fail` |
  * | `postpone` | due, and without the space to fail | due after a pause |
- * | `retry` | failed | the end of its lane or its group, with all its tries |
+ * | `retry` | failed | the end of its lane or its group, with all its tries. Gone if it is outdated (`debounced-jobs.ts`) |
  *
  * Other moves follow from these: a job leaves or rejoins the lane of its group (`job-groups.ts`), is woken (`step-upkeep.ts`), or waits
  * for an earlier job of its id (`debounced-jobs.ts`), and a dormant schedule is released (`dormant-schedules.ts`).
@@ -60,11 +60,11 @@ import {
   type TransactionOperationResult,
 } from "../commands/transaction.ts";
 import type { Rows } from "../rows/rows.ts";
-import { defer } from "./debounced-jobs.ts";
 import { chooseJobs, dueTokensOf } from "./due-jobs.ts";
 import { haltedJob } from "./halted-parents.ts";
-import { laneOfJobGroup, rejoin, tokenAfterRelease } from "./job-groups.ts";
+import { isApartIfSuspended, laneOfJobGroup, rejoin, tokenAfterRelease } from "./job-groups.ts";
 import { jobAt, movedJob, newJob, refilledJob, type Job, type QueuedJob } from "./job-record.ts";
+import type { RecordRules } from "./job-rules.ts";
 import {
   isSuspect,
   isUsedUp,
@@ -93,19 +93,20 @@ const jobsIn = (rows: Rows): Jobs => must(rows.jobs, "an entry with jobs has the
 export function runJobOperation(
   scope: JobScope,
   operation: JobOperation,
+  rules: RecordRules,
 ): TransactionOperationResult | Failed {
   const { op } = operation;
   switch (op) {
     case "putJob":
       return putJob(scope, operation);
     case "nextJobs":
-      return nextJobs(scope, operation);
+      return nextJobs(scope, operation, rules);
     case "finishJob":
       return finishJob(scope, operation) ? { op } : rejected("jobLost", null);
     case "cancelJob":
       return { op: "delete", deleted: cancelJob(scope, operation) ? 1 : 0 };
     case "moveJob":
-      return moveJob(scope, operation);
+      return moveJob(scope, operation, rules);
     case "migrateJobs":
       jobsIn(scope.rows).migrate();
       return { op: "delete", deleted: 0 };
@@ -208,7 +209,11 @@ function cancelJob(
  *
  * The result has no values, because it is stored with the idempotency key of the request.
  */
-function nextJobs(scope: JobScope, operation: NextJobsOperation): NextJobsResult {
+function nextJobs(
+  scope: JobScope,
+  operation: NextJobsOperation,
+  rules: RecordRules,
+): NextJobsResult {
   const [{ rows, revision }, { queue, finish, leaseMs }] = [scope, operation];
   const jobs = jobsIn(rows);
   const finished = finish.map((token) => finishJob(scope, { queue, token, result: null }));
@@ -230,7 +235,7 @@ function nextJobs(scope: JobScope, operation: NextJobsOperation): NextJobsResult
     if (at === tokens.length) break;
     const job = jobs.withToken(queue, tokens[at] as string);
     if (job === null || rejoin(jobs, job, revision)) continue;
-    if (defer(jobs, job, { wallMs: operation.wallMs ?? 0, revision })) continue;
+    if (rules.defer(jobs, job, { wallMs: operation.wallMs ?? 0, revision })) continue;
     if ((valueBytes += job.valueBytes) > valueBytesMax) break;
     if (isUsedUp(job.state)) {
       usedUp.push(job.token);
@@ -398,12 +403,20 @@ function retryOf(failed: JobState): Placing {
   return { lane, dueMs: "last", state };
 }
 
-function moveJob(scope: JobScope, operation: MoveJobOperation): TransactionOperationResult {
+function moveJob(
+  scope: JobScope,
+  operation: MoveJobOperation,
+  rules: RecordRules,
+): TransactionOperationResult {
   const [{ rows, revision }, { op, queue, token, move, wallMs }] = [scope, operation];
   const [jobs, isRetry] = [jobsIn(rows), move.kind === "retry"];
   const job = jobs.withToken(isRetry ? failedQueue(queue) : queue, token);
   if (job === null || (isRetry && jobs.has(queue, job.id)))
     return { op, isMoved: false, token: null };
+  if (isRetry && rules.isOutdated(rows, job, queue)) {
+    jobs.change(job, null);
+    return { op, isMoved: true, token: null };
+  }
   const wanted = destinationOf(job, operation, { logMs: rows.timeMs, wallMs });
   const to = apartIfSuspended(unlessRejected(rows, job, wanted), job, move);
   const hasFailed = "keys" in to || to.queue !== queue;
@@ -413,8 +426,10 @@ function moveJob(scope: JobScope, operation: MoveJobOperation): TransactionOpera
     return { op, isMoved: true, token: null };
   }
   const place = placeOf(rows, job.id, to);
-  const stored = { token: tokenOf(place), stateBytes: jobStateBytes(to.state) };
-  if (to.queue === job.queue) jobs.change(job, jobAt(job, { ...place, state: to.state }, revision));
+  const keepsOutputs = hasFailed && rules.reopensOutputs;
+  const state = keepsOutputs ? { ...to.state, outputs: job.state.outputs } : to.state;
+  const stored = { token: tokenOf(place), stateBytes: jobStateBytes(state) };
+  if (to.queue === job.queue) jobs.change(job, jobAt(job, { ...place, state }, revision));
   else {
     const content = { value: jobs.valueOf(job), contentType: job.contentType };
     jobs.change(job, null);
@@ -426,8 +441,7 @@ function moveJob(scope: JobScope, operation: MoveJobOperation): TransactionOpera
 /** Only records can rejoin their groups, so `destinationOf` does not decide this. */
 function apartIfSuspended(to: Destination, { state }: Job, { kind }: JobMove): Destination {
   const { suspension } = to.state;
-  if (kind !== "suspend" || !suspension || state.group === undefined || state.groupMax === 1)
-    return to;
+  if (kind !== "suspend" || !suspension || !isApartIfSuspended(state)) return to;
   return { ...to, state: { ...to.state, suspension: { ...suspension, isApart: true } } };
 }
 

@@ -3,13 +3,15 @@
 import type { Index } from "../../raft/entry.ts";
 import type { Row } from "../commands/row.ts";
 import type { Rows } from "../rows/rows.ts";
-import { DeferredJobs } from "./debounced-jobs.ts";
+import type { DebounceUpkeep } from "./debounced-jobs.ts";
 import { rejoin } from "./job-groups.ts";
 import type { Jobs } from "./job-table.ts";
 import { DormantSchedules } from "./dormant-schedules.ts";
 import { endOutputs } from "./job-outputs.ts";
 import type { Job } from "./job-record.ts";
+import type { RecordRules } from "./job-rules.ts";
 import { LateEnds } from "./late-ends.ts";
+import { RetriedOutputs } from "./retried-outputs.ts";
 import { StepUpkeep } from "./step-upkeep.ts";
 import { TakenJobs } from "./taken-jobs.ts";
 
@@ -21,11 +23,12 @@ export class JobObservers {
   readonly #dormant: DormantSchedules;
   readonly #steps: StepUpkeep;
   readonly #lateEnds: LateEnds;
-  readonly #deferred = new DeferredJobs();
+  readonly #debounced: DebounceUpkeep;
+  readonly #retriedOutputs: RetriedOutputs | null;
   readonly #rows: JobRows;
   readonly #removedWithOutputs: Job[] = [];
 
-  constructor(rows: JobRows, revision: Index) {
+  constructor(rows: JobRows, revision: Index, rules: RecordRules) {
     this.#rows = rows;
     this.#revision = revision;
     this.#taken = new TakenJobs(rows);
@@ -34,10 +37,13 @@ export class JobObservers {
       rejoin: (queue, id) => rejoin(rows.jobs, rows.jobs.find(queue, id), revision),
     });
     this.#lateEnds = new LateEnds(rows);
+    this.#debounced = rules.debounceUpkeep();
+    this.#retriedOutputs = rules.reopensOutputs ? new RetriedOutputs() : null;
   }
 
   change(before: Job | null, after: Job | null): void {
-    this.#deferred.change(before, after);
+    this.#debounced.change(before, after);
+    this.#retriedOutputs?.change(before, after);
     if (before !== null) this.#taken.afterRemoval(before);
     if (after !== null) {
       this.#taken.afterPut(after, after.stateBytes, this.#revision);
@@ -48,6 +54,10 @@ export class JobObservers {
       this.#steps.afterRemoval(before, before.stateBytes);
       if (before.state.outputs !== undefined) this.#removedWithOutputs.push(before);
     }
+  }
+
+  refill(job: Job): void {
+    this.#debounced.refill?.(job);
   }
 
   /** Call it for an ordinary key of a queue. */
@@ -63,10 +73,15 @@ export class JobObservers {
 
   /** Call it after the last change of the command. */
   finish(): void {
+    this.#debounced.outdate?.(this.#rows.jobs, this.#revision);
     this.#lateEnds.finish(this.#revision);
     this.#steps.finish(this.#revision);
+    this.#retriedOutputs?.finish(this.#rows, this.#revision);
     for (const job of this.#removedWithOutputs) endOutputs(this.#rows, job, this.#revision);
     this.#dormant.release(this.#revision);
-    this.#deferred.release(this.#rows.jobs, { nowMs: this.#rows.timeMs, revision: this.#revision });
+    this.#debounced.release(this.#rows.jobs, {
+      nowMs: this.#rows.timeMs,
+      revision: this.#revision,
+    });
   }
 }

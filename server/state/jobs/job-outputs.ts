@@ -1,11 +1,14 @@
 /**
  * An *output* is a stream that ends with its job, so that no reader waits for a job that is gone. No worker sees a cancellation or
- * a lost last lease, so the state machine ends the outputs. It needs the feature `streams`.
+ * a lost last lease, so the state machine ends the outputs.
  *
  *   1. A `restart` makes a stream an output. Its job is the one that the operation before it adds, or that a condition names.
  *   2. The state of the job lists the stream, and the owner of the stream begins with the label of the job. An import can write
  *      any state, so only both together count.
- *   3. When the job leaves its queue, each open output is deleted or closed (`endOfOutput`).
+ *   3. When the job leaves its queue, each open output is deleted or closed (`endOfOutput`). A retry opens it again
+ *      (`retried-outputs.ts`).
+ *
+ * So an open output always has its job, and its `ttl` need not end it (`../keys/expire.ts`).
  */
 
 import type { Index } from "../../raft/entry.ts";
@@ -31,10 +34,10 @@ export function jobOfCondition({ kind, key, not }: TransactionCondition): TokenO
   return place && { queue: place.queue, token: tokenOf(place) };
 }
 
-const labelOf = ({ queue, id, state }: Job): string => ownerOfJob(queue, state.id ?? id);
+export const labelOf = ({ queue, id, state }: Job): string => ownerOfJob(queue, state.id ?? id);
 
 /** Null unless the stream is an open output of the job. */
-function openOutput(rows: RowReader, job: Job, name: string): StreamHead | null {
+export function openOutput(rows: RowReader, job: Job, name: string): StreamHead | null {
   const head = headOf(rows.get(headKey(name)));
   return head?.isClosed !== true && head?.owner?.startsWith(labelOf(job)) === true ? head : null;
 }

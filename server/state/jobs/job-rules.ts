@@ -1,9 +1,11 @@
 /** The members of `Rules` that concern jobs (`../keys/newest-rules.ts`). */
 
 import type { Index } from "../../raft/entry.ts";
+import type { JobOperation } from "../commands/transaction.ts";
 import type { Rows } from "../rows/rows.ts";
+import { DebouncedJobs, defer, isOutdated, type DebounceUpkeep } from "./debounced-jobs.ts";
 import { JobKeys, type JobEntry } from "./job-keys.ts";
-import { jobWithToken, runJobOperation } from "./job-moves.ts";
+import { jobWithToken, runJobOperation, type JobScope } from "./job-moves.ts";
 
 /** The rows of an entry that may change jobs. Call `finish` after the last change. */
 export interface JobLayer extends Rows {
@@ -13,7 +15,7 @@ export interface JobLayer extends Rows {
 export interface JobRules {
   /** Null if jobs are plain keys. */
   readonly layerOf: (rows: Rows, entry: JobEntry) => JobLayer | null;
-  readonly run: typeof runJobOperation;
+  readonly run: (scope: JobScope, operation: JobOperation) => ReturnType<typeof runJobOperation>;
   readonly hasToken: (rows: Rows, queue: string, token: string) => boolean;
   /** A transaction finishes jobs before it adds others, so that a job can pass its id to its successor. */
   readonly finishesFirst: boolean;
@@ -21,10 +23,26 @@ export interface JobRules {
   readonly hasRecords: boolean;
 }
 
-export const jobRules: JobRules = {
-  layerOf: (rows, entry) => new JobKeys(rows, entry),
-  run: runJobOperation,
+/** The rules for records that a feature has changed. */
+export interface RecordRules {
+  readonly defer: typeof defer;
+  readonly isOutdated: typeof isOutdated;
+  readonly debounceUpkeep: () => DebounceUpkeep;
+  /** A failed job keeps the list of its outputs, and a retry opens them again. */
+  readonly reopensOutputs: boolean;
+}
+
+export const jobRulesOfRecords = (rules: RecordRules): JobRules => ({
+  layerOf: (rows, entry) => new JobKeys(rows, entry, rules),
+  run: (scope, operation) => runJobOperation(scope, operation, rules),
   hasToken: (rows, queue, token) => jobWithToken(rows, queue, token) !== null,
   finishesFirst: true,
   hasRecords: true,
-};
+});
+
+export const jobRules: JobRules = jobRulesOfRecords({
+  defer,
+  isOutdated,
+  debounceUpkeep: () => new DebouncedJobs(),
+  reopensOutputs: true,
+});

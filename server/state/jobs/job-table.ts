@@ -58,6 +58,8 @@ export interface Jobs extends JobReader, JobsOfRows {
 export interface JobObserver {
   /** Call it before the change. */
   change(before: Job | null, after: Job | null): void;
+  /** Call it in place of `change` for a job that only gets another value. */
+  refill(job: Job): void;
 }
 
 export interface JobTableOptions {
@@ -91,8 +93,10 @@ export class JobTable extends StoredJobs implements Jobs {
   }
 
   change(before: Job | null, after: Job | null): void {
-    // A new value is no move, so no observer learns of it.
-    if (isRefill(before, after)) return this.#store(before, after);
+    if (isRefill(before, after)) {
+      this.#options.observer.refill(after as Job);
+      return this.#store(before, after);
+    }
     this.#options.observer.change(before, after);
     if (before !== null) this.#jobGroups.afterRemoval(before);
     if (after !== null) this.#jobGroups.afterPut(after);

@@ -64,6 +64,10 @@ export const isDebounced = ({ id, state }: Pick<Job, "id" | "state">): boolean =
 /** The start that all jobs of the program's id share. It is `id` itself unless that has the form above. */
 export const stemOfId = (id: string): string => (idForm.test(id) ? id.slice(0, stemLength) : id);
 
+/** Compares the ids in the keys of two jobs with one stem. An import may bring a job that is neither newer nor older. */
+export const isNewerId = (id: string, other: string): boolean =>
+  id.slice(0, numberEnd) < other.slice(0, numberEnd);
+
 /** `id` with the number that makes it newer than `newest`. */
 export function idAfter(newest: string, id: string): string {
   const number = Math.max(0, Number(newest.slice(stemLength, numberEnd)) - 1);

@@ -61,7 +61,7 @@ function executeOn(
   rows.timeMs = timeMs;
   if (command.op === "expire") {
     const swept = command.keys === undefined ? rules.sweepRequests(requests, timeMs) : 0;
-    const expired = expire(rows, command, revision);
+    const expired = expire(rows, command, { revision, rules });
     return swept === 0 ? expired : { ...expired, requests: swept };
   }
   if (command.op === "once") return executeKeyed(rows, requests, { command, entry, rules });

@@ -11,13 +11,19 @@ import { claimPrefixesOf, holdersAt, isClaimPrefix } from "../indexes/strict-ind
 import { expiredPerEntry } from "../rows/deadlines.ts";
 import { heldDatesKey, leaseOfKey } from "../rows/hidden-rows.ts";
 import type { Index } from "../../raft/entry.ts";
-import { isHeadKey, streamOfKey } from "../streams/stream-rows.ts";
+import { jobOfOwner } from "../streams/stream-owner.ts";
+import { headOf, isHeadKey, streamOfKey } from "../streams/stream-rows.ts";
 import { sweepKey, sweepLater, sweepStreams } from "../streams/stream-sweep.ts";
 import type { Need } from "../port/prefetch.ts";
+import type { Rules } from "./newest-rules.ts";
 import type { RowReader, Rows, RowState } from "../rows/rows.ts";
 
 /** Deletes overdue rows until `expiredPerEntry` is reached. A lease is deleted together with all its keys. */
-export function expire(rows: Rows, command: ExpireCommand, revision: Index): ExpiredResult {
+export function expire(
+  rows: Rows,
+  command: ExpireCommand,
+  { revision, rules }: { readonly revision: Index; readonly rules: Rules },
+): ExpiredResult {
   const wallMs = command.wallMs === undefined || areDatesHeld(rows) ? undefined : command.wallMs;
   const now = { timeMs: rows.timeMs, wallMs };
   const named = command.keys && withHolders(rows, command.keys);
@@ -26,6 +32,11 @@ export function expire(rows: Rows, command: ExpireCommand, revision: Index): Exp
   const keys: string[] = [];
   let swept = 0;
   for (const next of overdue) {
+    if (rules.outlivesDeadline(rows, next)) {
+      rows.touch(next, undefined);
+      if (keys.length + ++swept >= expiredPerEntry) break;
+      continue;
+    }
     const lease = leaseOfKey(next);
     const leased = lease === null ? [] : rows.leased.keysOf(lease);
     for (const key of [...leased, next]) {
@@ -37,6 +48,12 @@ export function expire(rows: Rows, command: ExpireCommand, revision: Index): Exp
     if (keys.length + swept >= expiredPerEntry) break;
   }
   return { op: "expired", keys };
+}
+
+/** An open output lives as long as its job. Its close is a write, so its `ttl` starts again then. A date still ends it. */
+export function outlivesDeadline(rows: RowReader, key: string): boolean {
+  const head = isHeadKey(key) ? headOf(rows.get(key)) : null;
+  return head?.idleMs !== undefined && head.isClosed !== true && jobOfOwner(head.owner) !== null;
 }
 
 /** The name of a claim in a unique index stands for its holders (`../indexes/strict-indexes.ts`). */
@@ -63,7 +80,7 @@ export function namedClaimsIn(needs: readonly Need[], indexes: readonly FieldInd
 
 /**
  * The overdue keys, the earliest first. Times to live and dates take turns, so that neither kind waits for the other.
- * The caller must delete each row before it takes the next key.
+ * The caller must delete each row, or its deadline, before it takes the next key.
  */
 function* earliest(rows: Rows, now: Moment): Generator<string> {
   const kinds = now.wallMs === undefined ? (["next"] as const) : (["next", "nextDate"] as const);

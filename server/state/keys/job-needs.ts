@@ -22,6 +22,7 @@ import {
   jobToken,
   jobValueKey,
   leaseLane,
+  originOfFailed,
   partsOfToken,
   scheduleLane,
   tokenAt,
@@ -38,6 +39,7 @@ import type {
   NextJobsOperation,
   PutJobOperation,
 } from "../commands/transaction.ts";
+import { siblingsMax } from "../jobs/debounced-jobs.ts";
 import { dueTokensOf } from "../jobs/due-jobs.ts";
 import { concurrencyKey, concurrencyMax, limitKey, pausedKey, usedKey } from "../jobs/job-gate.ts";
 import { jobGroupKeyOf, laneOfJobGroup } from "../jobs/job-groups.ts";
@@ -74,7 +76,7 @@ import {
   tokensIn,
   withoutLeaseLane,
 } from "../jobs/job-view.ts";
-import { rangesOfStem } from "../jobs/reused-ids.ts";
+import { rangesOfStem, reusedIdIn } from "../jobs/reused-ids.ts";
 import { pageKey, pagesMax, rangeOfPages } from "../jobs/step-pages.ts";
 import { stepsCountKey } from "../jobs/step-upkeep.ts";
 import { leasesPrefix } from "../jobs/taken-jobs.ts";
@@ -151,6 +153,9 @@ const grownNode = { valueBytes: 8 << 10 };
 const largeRow = { valueBytes: valueBytesMax };
 const smallRow = { valueBytes: 200 };
 
+/** One entry seldom changes more jobs of an id in each of its two queues. */
+const changedSiblingsMax = 2;
+
 /** The first part of a slice of the migration. Each further part is twice as large, until the values fill the slice. */
 const firstMigratedJobs = 8;
 
@@ -222,12 +227,10 @@ class JobStages {
     const content = { valueBytes: value.byteLength };
     if (value.byteLength > inlineBytesMax) needs.push(keyNeed(largeValueKeyOf(queue, id), content));
     if (this.#mayHaveKeys) needs.push(keyNeed(jobValueKey(queue, id), content));
-    if (placing?.hasNewId !== true) {
-      const stems = [...rangesOfStem(queue, id, recordKeyOf), ...rangesOfStem(queue, id)];
-      needs.push(...stems.map((range) => rangeNeed(range, 1, "read")));
+    if (placing?.hasNewId !== true)
       needs.push(...needsOfId(queue, id), keyNeed(jobDoneKey(queue, id), "keys"));
-    }
     yield needs;
+    if (placing?.hasNewId !== true) yield* this.#siblings({ queue, id });
     const placedMs =
       placing === undefined || isWallLane(lane) ? dueMs : this.#timeMs + placing.delayMs;
     const place = this.#place(queue, jobToken(placedMs, id, lane));
@@ -267,10 +270,30 @@ class JobStages {
     const [{ queue }, { token, state }] = [job, found];
     const stages = [this.#place(queue, token)];
     if (state.isTaken === true) stages.push(this.#place(queue, leaseLane + token));
+    if (state.id !== undefined && share > 0) stages.push(this.#siblings(job));
     if (state.group !== undefined && share > 0)
       stages.push(this.#release(queue, laneOfJobGroup(state.group), share));
     yield* together(stages);
     return state;
+  }
+
+  /** An add or a move of a job with `idUntil` reads the other jobs of its id, and may change them (`../jobs/debounced-jobs.ts`). */
+  *#siblings({ queue: own, id }: NamedJob): Stages {
+    const queue = originOfFailed(own) ?? own;
+    const ranges = rangesOfStem(queue, id, recordKeyOf);
+    if (ranges.length === 0) return;
+    yield [
+      ...ranges.map((range) => rangeNeed(range, siblingsMax, "read")),
+      ...rangesOfStem(queue, id).map((range) => rangeNeed(range, 1, "read")),
+    ];
+    const siblings = ranges.flatMap((range, at) =>
+      firstKeysIn(this.#rows, range, changedSiblingsMax).map((key) => ({
+        queue: at === 0 ? queue : failedQueue(queue),
+        id: reusedIdIn(key) ?? "",
+      })),
+    );
+    const due = this.#place(queue, jobToken(this.#timeMs, id));
+    yield* together([due, this.#each(siblings, (sibling) => this.#move(sibling, 0))]);
   }
 
   *#end(job: NamedJob): Stages {

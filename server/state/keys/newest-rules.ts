@@ -6,6 +6,7 @@
 import type { CommandResult } from "../commands/command.ts";
 import { jobRules, type JobRules } from "../jobs/job-rules.ts";
 import { runSeriesCommand } from "../series/series.ts";
+import { outlivesDeadline } from "./expire.ts";
 import { putProblem } from "./lease-operations.ts";
 import { remember, sweepRequests } from "./once.ts";
 
@@ -16,6 +17,7 @@ export interface Rules {
   readonly sweepRequests: typeof sweepRequests;
   /** Maximum number of rows with a deadline. */
   readonly deadlinesMax: number;
+  readonly outlivesDeadline: typeof outlivesDeadline;
   readonly putProblem: typeof putProblem;
   readonly runSeriesCommand: typeof runSeriesCommand;
   readonly jobs: JobRules;
@@ -27,6 +29,7 @@ export const newestRules: Rules = {
   remember,
   sweepRequests,
   deadlinesMax: Infinity,
+  outlivesDeadline,
   putProblem,
   runSeriesCommand,
   jobs: jobRules,

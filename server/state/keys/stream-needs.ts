@@ -5,7 +5,14 @@ import type { StreamOperation } from "../commands/stream.ts";
 import type { PlainNeed, StagesNeed } from "../port/prefetch.ts";
 import { expiredPerEntry } from "../rows/deadlines.ts";
 import { firstKeysIn } from "../rows/rows.ts";
-import { headKey, headOf, messageBound, producerKey, rowsBefore } from "../streams/stream-rows.ts";
+import {
+  headKey,
+  headOf,
+  messageBound,
+  outputTermsKey,
+  producerKey,
+  rowsBefore,
+} from "../streams/stream-rows.ts";
 import {
   leftOf,
   nextNames,
@@ -15,16 +22,21 @@ import {
   sweptPrefix,
 } from "../streams/stream-sweep.ts";
 
-/** The rows that the close or the deletion of a stream changes. */
+/** The rows that the close, the deletion or the restart of a stream changes. */
 export const needsOfEnd = (name: string): PlainNeed[] =>
-  [headKey(name), sweptKey(name), sweepKey].map((key) => ({
+  [headKey(name), outputTermsKey(name), sweptKey(name), sweepKey].map((key) => ({
     kind: "key",
     key,
     use: { valueBytes: 200 },
   }));
 
 /** The rows of an operation besides its head, which is the first stage. */
-export const needOfStream = ({ key: name, value, producer }: StreamOperation): StagesNeed => ({
+export const needOfStream = ({
+  key: name,
+  action,
+  value,
+  producer,
+}: StreamOperation): StagesNeed => ({
   kind: "stages",
   rowCount: 3,
   isEarly: true,
@@ -37,7 +49,8 @@ export const needOfStream = ({ key: name, value, producer }: StreamOperation): S
       reverse: true,
       use: "keys",
     };
-    yield [{ kind: "key", key: headKey(name), use: "read" }];
+    const terms = action === "restart" ? needsOfEnd(name) : [];
+    yield [{ kind: "key", key: headKey(name), use: "read" }, ...terms];
     const head = headOf(rows.get(headKey(name)));
     if (head === null) return yield [last];
     const key = messageBound(name, head.id, head.tail.at);

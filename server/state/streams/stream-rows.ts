@@ -49,6 +49,9 @@ const headEnd = "head";
 export const streamPrefix = (name: string): string => `${streamRowsPrefix}${name}\0`;
 export const headKey = (name: string): string => streamPrefix(name) + headEnd;
 
+/** The row with which a retry opens an output again (`../jobs/retried-outputs.ts`). */
+export const outputTermsKey = (name: string): string => `\0stream-output/${name}`;
+
 /** The name of the stream that a row or a `streamPrefix` belongs to. Null for all other keys. */
 export function streamOfKey(key: string): string | null {
   const end = key.startsWith(streamRowsPrefix) ? key.indexOf("\0", 1) : -1;

@@ -182,7 +182,9 @@ export class DrawnStore {
       ...(isInJobGroupLane(lane) && { group: "g", groupMax: 2 }),
     });
     const value = { value: utf8Bytes(token.repeat(random.pick([1, 200]))), contentType: null };
-    shard.run(written({ op: "putJob", queue, token, state, ...value }));
+    // A rename of its queue would part a job from its output.
+    const output = queue === "a/b/c" ? [streamOperation(`${queue}/${token}`, "restart")] : [];
+    shard.run(written({ op: "putJob", queue, token, state, ...value }, ...output));
     const operation = random.pick<TransactionOperation>([
       put(concurrencyKey(queue), { max: 2 + random.below(2) }),
       put(limitKey(queue), { max: 9, perMs: 60_000 }),

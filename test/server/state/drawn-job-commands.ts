@@ -27,6 +27,7 @@ import * as moves from "./key-moves.ts";
 
 export const queues = ["q", "q/failed"];
 const queue = "q";
+const debouncedIds = ["d0", "d1"];
 
 function jobsIn(rows: readonly Row[], nowMs: number) {
   const clocks = { logMs: nowMs, wallMs: nowMs };
@@ -53,6 +54,8 @@ export class DrawnCommands {
   hasMoves = false;
   /** Whether jobs may be debounced. The rules of a hold neither replace the value of such a job nor defer it. */
   hasDebounces = false;
+  /** Whether every new job is debounced, and no program deletes or rewrites jobs. So the jobs of an id meet often. */
+  hasOnlyDebounces = false;
   readonly #random: SeededRandom;
   #jobs: readonly DrawnJob[] = [];
   #nowMs = 0;
@@ -76,6 +79,12 @@ export class DrawnCommands {
     return { op: "batch", transactions, after: null, hasNext: false };
   }
 
+  /** One add for each id of `hasOnlyDebounces`. */
+  addsOfAllIds(): Command {
+    const adds = debouncedIds.map((id) => this.#putJob(id, { id, idUntil: "taken" }));
+    return transactionWith([], ...adds);
+  }
+
   #some<T>(countMax: number, draw: () => T): T[] {
     return Array.from({ length: 1 + this.#random.below(countMax) }, draw);
   }
@@ -90,6 +99,7 @@ export class DrawnCommands {
     const taken = this.#job((job) => job.queue === queue && job.state.isTaken === true);
     const any = this.#job((job) => job.queue === queue);
     const failed = this.#job((job) => job.queue !== queue);
+    if (this.hasOnlyDebounces) return this.#ofDebounces(taken, failed);
     const draws = [
       ...Array.from({ length: 5 }, () => () => this.#adding()),
       ...Array.from({ length: 3 }, () => () => this.#taking()),
@@ -109,6 +119,20 @@ export class DrawnCommands {
         ? { ...drawn, then: [...drawn.then, failing] }
         : drawn;
     }
+  }
+
+  #ofDebounces(taken: DrawnJob | undefined, failed: DrawnJob | undefined): TransactionCommand {
+    const [random, id] = [this.#random, this.#random.pick(debouncedIds)];
+    const place = random.pick([
+      ...[{}, { priority: 2 }, { group: "b", groupMax: 2 }],
+      ...["a", "a", "a", "c"].map((group) => ({ group, groupMax: 1 })),
+    ]);
+    const kind = random.below(8);
+    if (kind < 3 && taken !== undefined) return this.#move(taken);
+    if (kind === 3 && taken !== undefined) return this.#ofWorker(taken);
+    if (kind === 4 && failed !== undefined) return this.#retry(failed);
+    if (kind % 2 === 0) return this.#taking();
+    return transactionWith([], this.#putJob(id, { id, idUntil: "taken", ...place }));
   }
 
   #putJob(
@@ -157,15 +181,18 @@ export class DrawnCommands {
     return transactionWith([], { op: "nextJobs", queue, finish, take, leaseMs: 20, wallMs });
   }
 
+  #move({ token }: DrawnJob): TransactionCommand {
+    const [random, wallMs] = [this.#random, this.#nowMs];
+    const kinds = ["renew", "back", "untried", "withhold", "fail", "expire"] as const;
+    const kind = random.below(3) === 0 ? "suspend" : random.pick(kinds);
+    const ms = kind === "suspend" ? wallMs + 50 : random.pick([0, 21]);
+    const move = { kind, ms, wakeAt: random.below(3) } as const;
+    return transactionWith([], { op: "moveJob", queue, token, move, wallMs });
+  }
+
   #ofWorker(job: DrawnJob): TransactionCommand {
     const [random, { token }, wallMs] = [this.#random, job, this.#nowMs];
-    if (this.hasMoves && random.below(2) === 0) {
-      const kinds = ["renew", "back", "untried", "withhold", "fail", "expire"] as const;
-      const kind = random.below(3) === 0 ? "suspend" : random.pick(kinds);
-      const ms = kind === "suspend" ? wallMs + 50 : random.pick([0, 21]);
-      const move = { kind, ms, wakeAt: random.below(3) } as const;
-      return transactionWith([], { op: "moveJob", queue, token, move, wallMs });
-    }
+    if (this.hasMoves && random.below(2) === 0) return this.#move(job);
     const result = { value: Buffer.from("result"), contentType: null };
     const finish = { op: "finishJob", queue, token, result } as const;
     const line = lineOf({ kind: "step", name: `s${random.below(3)}`, at: 0 });

@@ -23,7 +23,7 @@ import { DrawnCommands, queues, transactionWith } from "./drawn-job-commands.ts"
 import { keyedFeatures } from "./earlier-features.ts";
 import { inKeyForm } from "./key-form.ts";
 import { checkRecords } from "./record-checks.ts";
-import { RecordRules, recordsIn } from "./record-rules.ts";
+import { DebounceOrder, RecordRules, recordsIn } from "./record-rules.ts";
 
 /** Keeps the bytes of each put, as a replica does until its next flush. So the caches of records and orders know them. */
 class UnflushedRows extends MapRows {
@@ -119,6 +119,7 @@ class Comparison {
   readonly #held = new Machine(keyedFeatures);
   readonly #records = new Machine(knownFeatures);
   readonly #rules: RecordRules;
+  readonly #order = new DebounceOrder();
   readonly #migrating = new Machine(keyedFeatures);
   readonly #unflushed = new Machine(keyedFeatures, { isFlushed: false });
   #machines = [this.#records, this.#held, this.#migrating, this.#unflushed];
@@ -178,6 +179,7 @@ class Comparison {
       this.#compare(results);
       const after = recordsIn(this.#records.stored);
       this.#rules.check({ command, result: must(results[0], "it has run"), before, after });
+      this.#order.check({ before, after }, this.#commands.hasMoves);
     } catch (cause) {
       const what = textOf(command).join('{"key"');
       throw new Error(`seed ${this.#seed}, entry ${this.#revision}, ${what}: ${String(cause)}`, {

@@ -36,11 +36,43 @@ const isApart = ({ lane, state }: Job): boolean =>
 const siblingsOf = (job: Job, jobs: readonly Job[]): Job[] =>
   jobs.filter(({ id, state }) => id !== job.id && state.id === job.state.id);
 
-const cases = ["replaced", "deferred", "released", "apart", "kept its place", "rejoined"] as const;
+const cases = ["replaced", "deferred", "apart", "kept its place", "rejoined"] as const;
+/** Only runs in which all jobs are debounced reach these cases. */
+export const rareCases = [
+  ...["released", "deferred behind a job that has not begun", "deferred apart"],
+  ...["lent its place", "outdated"],
+] as const;
+
+/** The debounced jobs of one run. It knows their order from their adds, and not from their ids. */
+export class DebounceOrder {
+  /** The ids in the keys, the oldest job first. */
+  readonly #added: string[] = [];
+  /** By the program's id: the position of the last job that was taken. */
+  readonly #taken = new Map<string | undefined, number>();
+
+  /** `isBinding` is false for entries whose rules do not keep the order. */
+  check({ before, after }: Pick<Entry, "before" | "after">, isBinding: boolean): void {
+    const jobs = after.filter(isDebounced);
+    // Of two jobs that one entry adds, the first one has been taken.
+    for (const { id } of jobs.toSorted((a, b) => b.state.attempt - a.state.attempt))
+      if (!this.#added.includes(id)) this.#added.push(id);
+    for (const { id, state } of isBinding ? jobs : []) {
+      const earlier = before.find((job) => job.id === id);
+      if (state.isTaken !== true || state.attempt <= (earlier?.state.attempt ?? 0)) continue;
+      const position = this.#added.indexOf(id);
+      assert.ok(position >= (this.#taken.get(state.id) ?? 0), `${id} runs after a newer job`);
+      this.#taken.set(state.id, position);
+    }
+  }
+}
 
 export class RecordRules {
   /** The cases that no entry has reached. */
-  readonly unreached = new Set<(typeof cases)[number]>(cases);
+  readonly unreached: Set<(typeof cases | typeof rareCases)[number]>;
+
+  constructor(wanted: typeof cases | typeof rareCases = cases) {
+    this.unreached = new Set(wanted);
+  }
 
   check(entry: Entry): void {
     const { command, result, before, after } = entry;
@@ -50,12 +82,25 @@ export class RecordRules {
         this.unreached.delete("deferred");
         const isFirst = siblingsOf(job, after).every(isDeferred);
         assert.ok(!isFirst, `${job.id} is deferred, but waits for no job`);
+        this.#checkDeferred(job, entry);
       } else if (earlier && isDeferred(earlier)) this.unreached.delete("released");
     }
     // In an entry with several operations, the jobs between two operations are unknown.
     if (command.op !== "transaction" || command.then.length !== 1) return;
     if (result.op === "transaction" && result.results.length === 1)
       this.#checkOperation(command.then[0] as TransactionOperation, entry);
+  }
+
+  #checkDeferred(job: Job, { before, after }: Entry): void {
+    const { group, groupMax } = job.state;
+    assert.equal(isApart(job), group !== undefined && groupMax !== 1);
+    if (isApart(job)) this.unreached.delete("deferred apart");
+    const [first] = siblingsOf(job, after).sort((a, b) => (a.id < b.id ? 1 : -1)) as [Job];
+    if (!hasBegun(first.state)) this.unreached.delete("deferred behind a job that has not begun");
+    if (groupMax !== 1 || first.state.group !== group) return;
+    assert.ok(!isInJobGroupLane(first.lane), `${job.id} holds up the job that it waits for`);
+    if (before.some(({ id, lane }) => id === first.id && isInJobGroupLane(lane)))
+      this.unreached.delete("lent its place");
   }
 
   #checkOperation(operation: TransactionOperation, { result, before, after }: Entry): void {
@@ -67,6 +112,8 @@ export class RecordRules {
       if (!done.isAdded) this.unreached.delete("replaced");
       assert.equal(Buffer.compare(job.value as Uint8Array, operation.value), 0, "a value is lost");
     }
+    if (operation.op === "moveJob" && operation.move.kind === "retry" && done?.op === "moveJob")
+      if (done.isMoved && done.token === null) this.unreached.delete("outdated");
     if (operation.op === "moveJob" && operation.move.kind === "suspend" && done?.op === "moveJob") {
       const job = jobWith(done.token);
       // If the awaited signal or children are already there, this command also wakes the job, so it is no longer suspended.

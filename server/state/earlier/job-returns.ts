@@ -1,0 +1,49 @@
+/**
+ * Jobs before the feature `release-3`, as 2.0.0 executes them. A debounced job waits only while another job of its id has begun,
+ * whichever of them is older, and always keeps its place in its group. A retry runs every failed job, and opens no output.
+ */
+
+import {
+  deferredJob,
+  dueJob,
+  isDeferred,
+  jobsOfId,
+  type DebounceUpkeep,
+  type LogMoment,
+} from "../jobs/debounced-jobs.ts";
+import type { Job } from "../jobs/job-record.ts";
+import type { RecordRules } from "../jobs/job-rules.ts";
+import { hasBegun } from "../jobs/job-state.ts";
+import type { Jobs } from "../jobs/job-table.ts";
+import { isDebounced } from "../jobs/reused-ids.ts";
+
+/** A deferred job is due again in the entry after which all jobs of its id are deferred. The oldest job goes first. */
+class DeferredJobs implements DebounceUpkeep {
+  readonly #touched: Job[] = [];
+
+  change(before: Job | null, after: Job | null): void {
+    // An import may lack the job that a deferred job waits for.
+    const job = after === null ? before : isDeferred(after) ? after : null;
+    if (job !== null && isDebounced(job)) this.#touched.push(job);
+  }
+
+  release(jobs: Jobs, moment: LogMoment): void {
+    for (const touched of this.#touched.splice(0)) {
+      const all = jobsOfId(jobs, touched);
+      const job = all.at(-1);
+      if (job !== undefined && all.every(isDeferred)) jobs.change(job, dueJob(job, moment));
+    }
+  }
+}
+
+export const earlierRecordRules: RecordRules = {
+  defer(jobs, job, moment) {
+    if (!isDebounced(job) || hasBegun(job.state)) return false;
+    if (!jobsOfId(jobs, job).some(({ state }) => hasBegun(state))) return false;
+    jobs.change(job, deferredJob(job, moment));
+    return true;
+  },
+  isOutdated: () => false,
+  debounceUpkeep: () => new DeferredJobs(),
+  reopensOutputs: false,
+};
