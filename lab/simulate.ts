@@ -27,8 +27,6 @@ export type { MakeNetworks, Network, NetworkPair, PeerMessage } from "./ports/ch
 export type { FullLab, FullStory, Lab, LabKeyspace, LabNode, LabShard, Story } from "./lab.ts";
 
 export interface SimulateOptions {
-  /** @deprecated Has no effect. Only 2027 is accepted. */
-  readonly edition?: number | undefined;
   /** The story runs with the seeds from 1 to this number. Default: 10. `KV_SEED` selects one seed. */
   readonly seeds?: number;
   /** Number of nodes: 1 to 7, or to 64 with `keyspace`. Default: 3. */

@@ -21,8 +21,7 @@ export function checkOptions<T extends object>(method: CheckedMethod, options: T
   const given = options as Fields;
   for (const name of Object.keys(options)) {
     if (given[name] === undefined && !(name === "key" && method.endsWith("deleteRange"))) continue;
-    if (!names.includes(name) || (name === "edition" && given[name] !== 2027))
-      throw unknownOption(method, name);
+    if (!names.includes(name)) throw unknownOption(method, name);
   }
   for (const name of checkedMethods[method].rejected)
     if (isNarrowing(name, given[name])) throw unknownOption(method, name);
@@ -79,7 +78,6 @@ function noObject(method: CheckedMethod): KvError {
 /** `unknownName` is the option that the method does not have. */
 function adviceFor(method: CheckedMethod, unknownName = ""): string {
   if (unknownName === "keyspace") return "call the method on kv.keyspace(name) instead";
-  if (unknownName === "edition") return "remove it";
   const names = namesOf(method);
   const all = `its options are ${names.join(", ")}`;
   if (method.endsWith("deleteRange") && ["equals", "startsWith", "cursor"].includes(unknownName))

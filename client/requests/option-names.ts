@@ -207,9 +207,7 @@ export const checkedMethods = {
   connect: reads([
     ...(["timeout", "token", "signal", "idempotencyKeys", "discover", "eachNodeOnce"] as const),
     ...(["warn", "onRequest", "fetch", "keyspace", "longReadTimeout", "sharedRevisions"] as const),
-    "strictOptions",
     "sharedRequests",
-    "edition",
   ]),
   "the selection of watch": guarded(reads(watched), { key: range }),
   "the selection of a typed watch": guarded(reads(watched), { key: range }),
@@ -249,7 +247,7 @@ export const checkedMethods = {
   "objects.pending": reads(call),
   "objects.failed": reads(call),
   changes: guarded(reads([...call, "id", "since"]), { id: [] }),
-  simulate: reads([...call, "edition", "seeds", "nodes", "objects", "keyspace"]),
+  simulate: reads([...call, "seeds", "nodes", "objects", "keyspace"]),
   keyvStore: reads(["prefix"]),
   sessionStore: reads(["prefix", "ttl", "expiry"]),
   secondaryStorage: reads(["prefix", "expiry"]),

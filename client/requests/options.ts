@@ -10,8 +10,6 @@ import type { Selection } from "../values/selection.ts";
 import type { Duration } from "../values/time.ts";
 
 export interface ConnectOptions {
-  /** @deprecated Has no effect. Only 2027 is accepted. */
-  readonly edition?: number | undefined;
   /** The keyspace whose data the client reads and writes. Default: `default`. */
   readonly keyspace?: string | undefined;
   /** The maximum time of one call, including all retries. Default: 10 s. */
@@ -54,8 +52,6 @@ export interface ConnectOptions {
    * wait for a silent node for long before it asks the next one.
    */
   readonly eachNodeOnce?: boolean;
-  /** @deprecated Has no effect. */
-  readonly strictOptions?: boolean;
   /** Called with each warning, such as for an address of another cluster. Default: `console.warn`. */
   readonly warn?: (message: string) => void;
   /** Called after each request to a node, for logs and metrics. */

@@ -26,14 +26,10 @@ async function assertRejected(call: () => unknown, name: string): Promise<void> 
   assert.equal([code, field], ["bad_request", name], String(call));
 }
 
-test("`edition: 2027` and `strictOptions` are accepted without a warning, and other editions are rejected", async () => {
-  for (const options of [{ edition: 2027 }, { edition: undefined }, { strictOptions: true }])
-    assert.equal(clientWith(options).warnings, []);
-  await simulate({ nodes: 1, seeds: 1, edition: 2027 }, async () => {});
-  for (const edition of [2028, 2021, "2027", "enterprise"]) {
-    await assertRejected(() => clientWith({ edition }), "edition");
-    await assertRejected(() => simulate({ edition } as never, async () => {}), "edition");
-  }
+test("`edition` and `strictOptions` are rejected", async () => {
+  await assertRejected(() => clientWith({ edition: 2027 }), "edition");
+  await assertRejected(() => clientWith({ strictOptions: true }), "strictOptions");
+  await assertRejected(() => simulate({ edition: 2027 } as never, async () => {}), "edition");
 });
 
 test("a write with an option that it would ignore is rejected, and sends nothing", async () => {
