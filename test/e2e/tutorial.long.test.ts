@@ -12,7 +12,7 @@
  */
 
 import { spawnSync } from "node:child_process";
-import { copyFileSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { copyFileSync, mkdirSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -24,7 +24,7 @@ import { finish, mustRun, packedArchive, sourceRepository, typeChecker } from ".
 import { freePorts } from "./ports.ts";
 import { scenario, type Scope, scopedTest, shared } from "./scope.ts";
 import { Customers, letterTo } from "./tutorial-customers.ts";
-import { followTutorial, save, Terminals, tutorialBlocks } from "./tutorial.ts";
+import { followTutorial, save, Terminals, tutorialBlocks, withVersions } from "./tutorial.ts";
 import { until, untilMoreWrites } from "./wait.ts";
 import { browserPath, button, Pages, startBrowser } from "./web-page.ts";
 
@@ -32,15 +32,6 @@ const blocks = tutorialBlocks();
 const [newProject = "", fromGit = "", fromArchive = ""] = blocks.map(({ code }) => code);
 const afterInstall = blocks.slice(3);
 const patienceMs = 60_000;
-
-const { devDependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
-  devDependencies: Record<string, string>;
-};
-const versions: Record<string, string> = { ...devDependencies, "@hono/node-server": "2.2.0" };
-const withVersions = (commands: string): string =>
-  commands.replace(/(?<=^npm install ).*/m, (names) =>
-    names.replaceAll(/\S+/g, (name) => `${name}@${versions[name]}`),
-  );
 
 /** Not within a test, because the builds take long. The archive keeps the name that has the version of `package.json`. */
 const projects = shared(async (scope) => {

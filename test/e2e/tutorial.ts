@@ -1,6 +1,6 @@
 /** Follows the blocks of a tutorial. `tutorial.long.test.ts` says what each kind of block means. */
 
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { must } from "../../server/base/assert.ts";
@@ -26,6 +26,17 @@ export function tutorialBlocks(manual = root): TutorialBlock[] {
   );
   return Array.from(blocks, ([whole, language = "", code = ""]) => ({ whole, language, code }));
 }
+
+const { devDependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
+  devDependencies: Record<string, string>;
+};
+const versions: Record<string, string> = { ...devDependencies, "@hono/node-server": "2.2.0" };
+
+/** Gives each package of `npm install` the version that the tests use. */
+export const withVersions = (commands: string): string =>
+  commands.replace(/(?<=^npm install ).*/m, (names) =>
+    names.replaceAll(/\S+/g, (name) => `${name}@${versions[name]}`),
+  );
 
 const withoutTimes = (text: string): string =>
   text.replaceAll(/[\d.]+(?=ms\))|(?<=duration_ms )[\d.]+/g, "N");

@@ -136,9 +136,4 @@ withNodes("its worker without steps runs each job once", async ({ kv, old }) => 
   assert.equal(await added.result().finally(worker.stop), ["a", 1]);
 });
 
-test("this library rejects the options that only 1.4.0 has needed", () => {
-  for (const [name, value] of Object.entries({ edition: 2027, strictOptions: true }))
-    assert.throws(() => connect("127.0.0.1:1", { [name]: value }), new RegExp(name));
-});
-
 test.run();

@@ -14,6 +14,8 @@ export interface FragmentProgram {
   readonly cluster?: "built-in" | "running";
   /** Default: Node.js. */
   readonly command?: readonly string[];
+  /** Runs the program with Python, and with the packages in this file. */
+  readonly requirements?: string;
 }
 
 const client = `import { connect } from "kv/client";`;
@@ -248,6 +250,12 @@ export function fragmentPrograms(
       command: ["node", "--experimental-eventsource"],
     },
     "producer.mjs": { code: example("streams-js-3"), prints: ["{ n: 1 }"], cluster: "running" },
+    "readings.py": {
+      code: example("streams-python-1"),
+      prints: ["{'n': 1}"],
+      cluster: "running",
+      requirements: join(root, "test/e2e/streams/requirements.txt"),
+    },
     "payments.py": {
       code: example("languages-python-1"),
       prints: ["250"],

@@ -16,7 +16,7 @@ import { KvProcess } from "../e2e/process.ts";
 import { aimed, libraries } from "../e2e/readme-programs.ts";
 import { Scope, shared } from "../e2e/scope.ts";
 import { toolModules } from "../e2e/streams/packages.ts";
-import { followTutorial, tutorialBlocks } from "../e2e/tutorial.ts";
+import { followTutorial, tutorialBlocks, withVersions } from "../e2e/tutorial.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
 import { pageAt } from "../style/manual.ts";
@@ -28,7 +28,10 @@ import { claimBuiltInPorts, portsInUse } from "./stored-scene.ts";
 const programMs = 60_000;
 
 const packages = shared(async (scope) => {
-  const directory = join(scope.temporaryDirectory(), "node_modules");
+  const project = scope.temporaryDirectory();
+  const ofTutorial = withVersions("npm init --yes\nnpm install hono @hono/node-server");
+  await mustRun(scope, project, ["sh", "-ec", ofTutorial]);
+  const directory = join(project, "node_modules");
   for (const name of ["kv", ".bin", "@deno"]) mkdirSync(join(directory, name), { recursive: true });
   const archive = await packedArchive(scope);
   await mustRun(scope, join(directory, "kv"), ["tar", "-xzf", archive, "--strip-components=1"]);
@@ -63,8 +66,8 @@ manualTest(
   (_, manual) => {
     const used = new Set<string>();
     fragmentsOf(manual, used);
-    // These need Go, generated clients or packages of Python. `test/e2e/languages` and `test/e2e/streams` run them.
-    const text = ["languages", "streams"].map((name) => pageAt(`docs/use/${name}.md`).text).join();
+    // These need Go or generated clients, and `test/e2e/languages` runs them.
+    const { text } = pageAt("docs/use/languages.md");
     const others = ["ts", "console", "sh", "text", "json", "yaml", "haproxy", "nginx"];
     const left = examplesIn(manual).filter(
       ({ name, language, code }) =>
@@ -110,10 +113,23 @@ manualTest("the TypeScript of the manual and of `examples` compiles", async (sco
 /** Runs one of the programs until it has printed its lines, or has ended. */
 async function assertPrints(
   scope: Scope,
-  [file, { prints, cluster: kind, command = ["node"] }]: [string, FragmentProgram],
+  [file, { prints, cluster: kind, command = ["node"], requirements }]: [string, FragmentProgram],
   files: readonly (readonly [string, string])[],
 ): Promise<void> {
   if (prints === null) return;
+  if (requirements !== undefined) {
+    const directory = scope.temporaryDirectory();
+    await mustRun(scope, directory, ["python3", "-m", "venv", "."]);
+    await mustRun(scope, directory, [
+      "bin/pip",
+      "install",
+      "-q",
+      "--no-compile",
+      "-r",
+      requirements,
+    ]);
+    command = [join(directory, "bin/python"), "-u"];
+  }
   if (kind === "built-in" && !(await claimBuiltInPorts(scope))) return skipped(portsInUse);
   const options = kind === "built-in" ? { ports: builtInPorts } : { size: 1 };
   const cluster = await Cluster.prepare(scope, options);

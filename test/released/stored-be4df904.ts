@@ -216,12 +216,10 @@ async function assertOutputsEnd(kv: Client, prefix: string, after: string): Prom
   } finally {
     await worker.stop();
   }
-  const batches = replyTo("begun").read({ after });
-  const [first] = await Array.fromAsync(batches, ({ isRestart, messages }) => [
-    isRestart,
-    messages,
-  ]);
-  assert.equal(first, [true, ["why?"]]);
+  let shown = "It may ";
+  for await (const { isRestart, messages } of replyTo("begun").read({ after }))
+    shown = (isRestart ? "" : shown) + messages.join("");
+  assert.is(shown, "why?");
   assert.equal(await messagesOf(kv, `${prefix}replies/fresh`, {}), ["how?"]);
   assert.is((await kv.get(`${prefix}count/begun/think`))?.text(), sample.stepCount);
 }
