@@ -195,7 +195,7 @@ class Requests {
         `q/${token}/suspend`,
         this.#some(2, { at: dates, wakeAt: [1, 2], waitsFor: [["a"]] }),
       ],
-      () => ["GET", tape.once(2) ? `q/steps?id=${id()}` : `q/steps?token=${token}`],
+      () => ["GET", tape.once(2) ? `q/steps?id=${id()}` : `q/steps?token=${token}&version=3`],
       () => ["POST", "q/next", { finish: tape.once(2) ? [token] : [], take: 3 }],
       () => ["POST", `q/${token}/back`, this.#some(2, back)],
       () => [tape.pick(["GET", "GET", "DELETE"]), `q/job?id=${id()}`],

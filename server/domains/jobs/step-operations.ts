@@ -23,7 +23,6 @@ import { nextPlace } from "../../state/jobs/job-signals.ts";
 import { jobStateIn, restoresAttempts } from "../../state/jobs/job-state.ts";
 import {
   hasNewKind,
-  isOrdered,
   lineOf,
   linesIn,
   pagesMax,
@@ -94,13 +93,12 @@ async function readSteps(
   const state = held?.op === "get" && held.row !== null ? jobStateIn(held.row.value) : null;
   if (token !== undefined && state === null) return lostJob;
   const lines = pages?.op === "range" ? pages.rows.flatMap((row) => [...linesIn(row.value)]) : [];
-  const isOldWorker = state !== null && version < 2;
-  if (state !== null && version < stepsVersion && lines.some(isOldWorker ? isOrdered : hasNewKind))
+  if (state !== null && (version < 2 || (version < stepsVersion && lines.some(hasNewKind))))
     return badRequest(
       "an older worker would misread the steps of this job; upgrade it to 3.0 or later",
       "version",
     );
-  const origin = state?.failure && !isOldWorker && after === 0 ? originOfFailed(queue) : null;
+  const origin = state?.failure && after === 0 ? originOfFailed(queue) : null;
   const ofOrigin = origin === null ? [] : await readPages(store, origin, own);
   // The worker of a queue of failed jobs may have no right on the first queue.
   if ("ok" in ofOrigin && ofOrigin.code !== "forbidden") return ofOrigin;
@@ -183,7 +181,7 @@ export const getSteps = operation({
     after: optionalField(countField(0, 1_000_000), "The number of records to leave out."),
     version: optionalField(
       countField(1, 1_000),
-      `With \`token\`: ${stepsVersion} if the worker follows all records. With 2, it cannot read a job that has a \`patch\` or a \`reject\`. Without it, it cannot read records with \`holdMs\` either.`,
+      `With \`token\`: ${stepsVersion} if the worker follows all records. With 2, it cannot read a job that has a \`patch\` or a \`reject\`. Without it, the request is rejected.`,
     ),
   },
   answer: jsonKind("The records.", jobSteps),

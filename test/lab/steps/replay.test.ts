@@ -519,4 +519,11 @@ story("a worker that does not follow the order of steps cannot read them", async
   assert.is((await read("&version=2")).status, 200);
 });
 
+story("such a worker cannot begin the steps of a new job either", async (lab) => {
+  await lab.kv.jobs("q").add("");
+  const { token } = (await post(lab, "q/take", {})).job;
+  const read = lab.kv.request({ method: "GET", path: `/v1/jobs/q/steps?token=${token}` });
+  assert.match(await read.then(() => "", String), "an older worker would misread");
+});
+
 test.run();
