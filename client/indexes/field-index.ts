@@ -133,6 +133,8 @@ interface ClientDefinition extends IndexDefinition {
   readonly check: FieldCheck | undefined;
   /** Undefined if writes store all fields as they are given. */
   readonly speller?: Speller | undefined;
+  /** A field that is an array, but lacks `[]`. */
+  readonly bareArray?: string | undefined;
 }
 
 /** Null leaves the entry out. */
@@ -184,9 +186,13 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
 
   /** It does not wait for earlier writes, because the function of an `update` may call `create`. */
   async #checkStored(call: CallOptions): Promise<void> {
-    const { check } = this.#definition;
+    const { check, bareArray } = this.#definition;
     const exists = async () => ((await this.status(call))?.state ?? "dropping") !== "dropping";
     if (check === undefined || (await exists())) return;
+    if (bareArray !== undefined) {
+      const detail = `\`${bareArray}\` is an array, which an index has as null; use ${bareArray}[] for its elements`;
+      throw badArgument(detail, "fields");
+    }
     const entries = coveredEntries(
       (page) => pagesOf(this.#port.read, page),
       this.#definition,
@@ -346,18 +352,19 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     const filter =
       checkedFlag(once, "once") === false ? undefined : filterOfRepeats(this.#definition);
     const given = queryAtCall(query);
-    const [options, source] = [{ ...this.#pageOptions(given), keysOnly }, this.#source(given)];
-    const plain = () => this.#port.keys.list(options, { ...source, filter });
-    return this.#definition.speller ? this.#spelledPages(given, plain, filter) : plain();
+    const options = { ...this.#pageOptions(given), keysOnly };
+    const plain = (each: GivenQuery) =>
+      this.#port.keys.list(options, { ...this.#source(each), filter });
+    return this.#definition.speller ? this.#spelledPages(given, plain, filter) : plain(given);
   }
 
   async *#spelledPages(
     query: GivenQuery,
-    plain: () => AsyncIterable<Page>,
+    plain: (query: GivenQuery) => AsyncIterable<Page>,
     filter: RowFilter | undefined,
   ): AsyncGenerator<Page, void> {
     const queries = await this.#spelled(query);
-    if (queries.length === 1) return yield* plain();
+    if (queries.length === 1) return yield* plain(queries[0] ?? query);
     const options = this.#pageOptions(query);
     checkListLimit(options.limit);
     const parts = queries.map(
@@ -374,8 +381,8 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     const firstPages = (page: PageOptions) =>
       this.#port.keys.list({ ...page, ...recencyOf(query), limit: sampleKeysMax });
     const stored = () => coveredEntries(firstPages, this.#definition, {});
-    const [, ...others] = (await this.#definition.speller?.(query, stored)) ?? [];
-    return [query, ...others.map((equals) => ({ ...query, equals }))];
+    const selections = (await this.#definition.speller?.(query, stored)) ?? [{}];
+    return selections.map((selection) => ({ ...query, ...selection }));
   }
 
   #orderOf({ equals = [], reverse = false }: GivenQuery): MergeOrder {

@@ -20,19 +20,18 @@ import { contentOf, hasFields, partOf, type Path } from "../values/parts.ts";
 import { isDateText, lostPlaceOf } from "../values/respelling.ts";
 import { schemasAt } from "../values/schema-parts.ts";
 import { isSchema } from "../values/schema.ts";
-import { parseExactJson, stringifyJson } from "../wire/users-json.ts";
+import { parseExactJson, parseJson, stringifyJson } from "../wire/users-json.ts";
 import type { FieldValue } from "./field-types.ts";
 import type { GivenSelection, IndexDefinition } from "./index-parameters.ts";
-import { indexedJsonIn } from "./stored-fields.ts";
 
-/** The values of `equals` in each combination of their spellings. The first combination is the given one. */
-export type Spellings = readonly (readonly FieldValue[])[];
-
-/** Gets a selection whose types are checked, and some stored values. Rejects with `bad_request` if a value is ambiguous. */
+/**
+ * Gets a selection whose types are checked, and some stored values. Returns the selection in each combination of its spellings, the
+ * given one first. Rejects with `bad_request` if a value is ambiguous.
+ */
 export type Speller = (
   selection: GivenSelection,
   stored: () => AsyncIterable<Entry>,
-) => Promise<Spellings>;
+) => Promise<GivenSelection[]>;
 
 /** Both functions return undefined if the schema rejects their argument. */
 interface Probe {
@@ -49,28 +48,45 @@ export function spellerOf(
   if (made !== undefined && made.schema === undefined) return undefined;
   return async (selection, stored) => {
     const conversion = made?.schema ? schemaConversion(made.schema, {}) : codecConversion(codec);
-    const formsAt = async (at: number, given: unknown, option: string) => {
+    const formsAt = async (at: number, given: unknown, option: string): Promise<FieldValue[]> => {
       const field = fields[at];
       // Null stands for a missing field, and never for its default.
       if (field === undefined || given === undefined || given === null) return [];
-      const forms = (await probesOf(conversion, field, stored)).flatMap((probe) => {
-        const form = storedFormOf(probe, given);
-        const isUnusable = option !== "equals" && form !== undefined && !isSpellingOf(given, form);
-        if (isUnusable || isAmbiguous(probe, given, form)) throw convertedError(field, option);
-        return form === undefined || (form === null && unique === true) ? [] : [form];
-      });
-      return forms;
+      const probes = await probesOf(conversion, field, stored);
+      const forms = probes.map((probe) => checkedFormOf(probe, given, { field, option }));
+      return forms.filter((form) => form !== undefined).filter((form) => form !== null || !unique);
     };
     const equals = (selection.equals ?? []) as readonly FieldValue[];
-    for (const bound of ["start", "end", "startsWith"] as const)
-      await formsAt(equals.length, selection[bound], bound);
-    let spellings: Spellings = [[]];
+    const boundOf = async (name: "start" | "end" | "startsWith"): Promise<unknown> => {
+      const given = selection[name];
+      const [form] = await formsAt(equals.length, given, name);
+      // As text, an instant with a zone or without milliseconds sorts at the wrong place.
+      return isDateText(given) && isDateText(form) && !form.startsWith(given) ? form : given;
+    };
+    // It stays as it is given, and is only checked.
+    await boundOf("startsWith");
+    const bounds = { start: await boundOf("start"), end: await boundOf("end") };
+    let spellings: FieldValue[][] = [[]];
     for (const [at, given] of equals.entries()) {
       const forms = [...new Set([given, ...(await formsAt(at, given, "equals"))])];
       spellings = spellings.flatMap((first) => forms.map((form) => [...first, form]));
     }
-    return spellings;
+    return spellings.map((each) => ({ ...bounds, equals: each }));
   };
+}
+
+/** The result of `storedFormOf`. Throws if the query would select wrong keys. */
+function checkedFormOf(
+  probe: Probe,
+  given: unknown,
+  { field, option }: { readonly field: string; readonly option: string },
+): FieldValue | undefined {
+  const form = storedFormOf(probe, given);
+  const isUnusable = option !== "equals" && form !== undefined && !isSpellingOf(given, form);
+  if (isUnusable || isAmbiguous(probe, given, form)) throw convertedError(field, option);
+  if (typeof form !== "bigint") return form;
+  const detail = `\`${field}\` is stored as an integer that is too large to compare; store such ids as text`;
+  throw badArgument(detail, option);
 }
 
 function convertedError(field: string, option: string): KvError {
@@ -86,16 +102,18 @@ const isSpellingOf = (given: unknown, other: unknown): boolean =>
   typeof given === typeof other && means(given, other);
 
 /** Undefined unless a put would store the value in a form that means it. */
-function storedFormOf(probe: Probe, given: unknown): FieldValue | undefined {
+function storedFormOf(probe: Probe, given: unknown): FieldValue | bigint | undefined {
   let form = probe.write(given);
   // A query has a `Date` as its text.
   if (form === undefined && isDateText(given)) form = probe.write(new Date(given));
   if (form === undefined || (typeof form === "object" && form !== null)) return undefined;
-  return means(given, form) || means(given, probe.read(form)) ? (form as FieldValue) : undefined;
+  return means(given, form) || means(given, probe.read(form))
+    ? (form as FieldValue | bigint)
+    : undefined;
 }
 
 /** Whether the value is both a read form and the stored form of another value, as 500 is for euros that are stored as cents. */
-function isAmbiguous(probe: Probe, given: unknown, form: FieldValue | undefined): boolean {
+function isAmbiguous(probe: Probe, given: unknown, form: unknown): boolean {
   if (form !== undefined && means(given, form)) return false;
   const read = probe.read(given);
   if (typeof read !== typeof given || means(given, read)) return false;
@@ -104,12 +122,24 @@ function isAmbiguous(probe: Probe, given: unknown, form: FieldValue | undefined)
 
 // ------------------------------------------------------------------ probes
 
+const pathOf = (field: string): Path => field.replace("[]", ".[]").split(".");
+
+/** A field that the schema makes an array, but that lacks `[]`. An index would have null for it in every key. */
+export function arrayWithoutMark(
+  codec: Codec<unknown>,
+  fields: readonly string[],
+): string | undefined {
+  const schema = jsonArgumentsOf(codec)?.schema;
+  if (!isSchema(schema)) return undefined;
+  return fields.find((field) => schemasAt(schema, [...pathOf(field), "[]"])?.length);
+}
+
 async function probesOf(
   conversion: Conversion<unknown>,
   field: string,
   stored: () => AsyncIterable<Entry>,
 ): Promise<Probe[]> {
-  const path = field.replace("[]", ".[]").split(".");
+  const path = pathOf(field);
   const schemas = isSchema(conversion.reader) ? schemasAt(conversion.reader, path) : null;
   if (schemas !== null) return schemas.map((each) => probeOf(schemaConversion(each, {}), []));
   const reader = conversion.reader as object;
@@ -152,7 +182,7 @@ function probeOf(conversion: Conversion<unknown>, path: Path, sample?: Sample): 
   const read = (json: unknown) =>
     conversion.decode(bytesOf(stringifyJson(withPart(sample?.json, path, json)))).value;
   const write = (value: unknown) =>
-    indexedJsonIn(conversion.written(withPart(sample?.value, path, value)).bytes);
+    parseJson(strictTextOf(conversion.written(withPart(sample?.value, path, value)).bytes));
   return {
     read: (json) => attempt(() => contentOf(partAt(read(json), path)))?.value,
     write: (value) => attempt(() => partAt(write(value), path))?.value,

@@ -54,6 +54,7 @@ interface ArkSchema extends StandardSchema {
 /** ArkType throws if a schema has no such parts. */
 function partsOfArk(schema: ArkSchema): SchemaParts {
   const object = schema.extract("object");
+  if (object.extends("never")) return {};
   if (object.extends("Array")) return { element: object.get(0) };
   return { fields: Object.fromEntries(object.props.map(({ key, value }) => [key, value])) };
 }

@@ -214,4 +214,29 @@ story("a bound needs the stored type", async (kv) => {
   assert.is(await byText.count({ start: "A", end: "b" }), 1);
 });
 
+story("a bound of dates is an instant, however it is spelled", async (kv) => {
+  const { store, index } = await indexOf(kv, z.object({ a: z.coerce.date() }), "a");
+  await store.put("k", { a: new Date("2027-01-01T09:00Z") });
+  for (const bound of ["2027-01-01T10:00+02:00", "2027-01-01T09:00:00Z", "2027-01-01"]) {
+    assert.equal(await index.keys({ start: bound }).toArray(), ["k"], bound);
+    assert.is(await index.count({ end: bound }), 0, bound);
+  }
+});
+
+story("an id that is stored as a long integer is rejected in a query", async (kv) => {
+  const { store, index } = await indexOf(kv, z.object({ id: z.coerce.bigint() }), "id");
+  await store.put("k", { id: 7n });
+  const { message } = await kvErrorOf(index.first({ equals: ["1234567890123456789"] }));
+  assert.match(message, /too large to compare.*as text/);
+  assert.is(await index.count({ equals: ["7"] }), 1);
+});
+
+story("a new index of an array needs its brackets", async (kv) => {
+  const Post = z.object({ tags: z.array(lower).optional(), to: lower.or(z.array(lower)) });
+  const { code, outcome, message } = await kvErrorOf(indexOf(kv, Post, "tags", true));
+  assert.equal([code, outcome], ["bad_request", "not_applied"]);
+  assert.match(message, "tags[]");
+  for (const field of ["tags[]", "to"]) await indexOf(kv, Post, field);
+});
+
 test.run();

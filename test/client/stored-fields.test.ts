@@ -208,7 +208,7 @@ const healthy: Record<string, [Codec<unknown>, string]> = {
   "a date": [withA(z.coerce.date()), '{"a":"2027-01-01T00:00:00.000Z"}'],
   "an optional field": [withA(z.string().optional()), "{}"],
   "a default of null": [withA(z.string().nullable().default(null)), "{}"],
-  "a default that is an array": [withA(z.array(z.string()).default([])), "{}"],
+  "a default that is an array": [withA(z.array(z.string()).or(z.string()).default([])), "{}"],
   "a default in another field": [
     json(z.object({ a: z.number(), b: z.number().default(1) })),
     '{"a":1.0}',
