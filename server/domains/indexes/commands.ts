@@ -32,6 +32,7 @@ import {
   boundForm,
   boundOf,
   definitionFields,
+  equalityInText,
   indexPrefixField,
   isFieldValue,
   jsonInText,
@@ -104,7 +105,8 @@ export async function untilBuilt(
   }
   if (status?.state === "ready") return { ok: true, status };
   if (status?.blocked !== undefined) {
-    const code = status.blocked.holder === undefined ? "too_large" : "duplicate";
+    const { holder, inexact } = status.blocked;
+    const code = holder === undefined || inexact === true ? "too_large" : "duplicate";
     return failure(code, `the index is ${stateText(status)}; ${blockedAdvice}`);
   }
   return failure("conflict", "another request has deleted the index during its build");
@@ -163,7 +165,7 @@ function valueOfWord(word: string): unknown {
 
 const valueWord = v.pipe(
   v.string(),
-  v.transform(valueOfWord),
+  v.transform((word) => equalityInText(word) ?? valueOfWord(word)),
   v.custom<FieldValue>(isFieldValue, `null, ${boundForm}`),
 );
 

@@ -1,6 +1,7 @@
 /** The parameters that name an index and select its entries, and their checks. */
 
 import * as v from "valibot";
+import { parseJson } from "../../../client/wire/users-json.ts";
 import type { CommandProblem } from "../../api/operations/command.ts";
 import { booleanField } from "../../api/operations/common-fields.ts";
 import {
@@ -12,11 +13,12 @@ import {
   indexFieldsMax,
   isFieldPath,
   isIndexPrefix,
+  isInexact,
   type FieldValue,
 } from "../../state/commands/field-index.ts";
 import { compareKeys } from "../../state/commands/key-range.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
-import { encodeField } from "../../state/indexes/field-encoding.ts";
+import { encodeField, textStart } from "../../state/indexes/field-encoding.ts";
 import { documented, optionalField, parsedBy, withTraits } from "../../store/field.ts";
 import { counted } from "../../store/format/counted.ts";
 import type { IndexQuery } from "../../store/indexes.ts";
@@ -67,17 +69,26 @@ export const definitionFields = {
 };
 
 /** Undefined if the text is not JSON. */
-export function jsonInText(text: string): unknown {
+export function jsonInText(text: string, parse: (text: string) => unknown = JSON.parse): unknown {
   try {
-    return JSON.parse(text);
+    return parse(text);
   } catch {
     return undefined;
   }
 }
 
+const largeIdMax = 2 ** 64;
+
+/** Does what `jsonInText` does. An integer that would lose digits becomes a value that `queryProblem` rejects. */
+export function equalityInText(text: string): unknown {
+  const json = jsonInText(text, parseJson);
+  const checked = (value: unknown) => (typeof value === "bigint" ? largeIdMax : value);
+  return Array.isArray(json) ? json.map(checked) : checked(json);
+}
+
 export const isFieldValue = (value: unknown): value is FieldValue =>
   typeof value === "string"
-    ? value.isWellFormed() && [...value].length <= fieldTextLengthMax
+    ? value.isWellFormed()
     : value === null || typeof value === "boolean" || Number.isFinite(value);
 
 export const boundForm = `true, false, a number or valid Unicode text of at most ${fieldTextLengthMax} characters`;
@@ -85,21 +96,21 @@ export const boundForm = `true, false, a number or valid Unicode text of at most
 /** Null if the value is no bound. No range of nulls exists. */
 export const boundOf = (value: unknown) => (isFieldValue(value) ? value : null);
 
-const jsonParameter = <T>(check: (json: unknown) => T | null, form: string) =>
-  withTraits(
-    parsedBy(v.string(), (text) => check(jsonInText(text)), form),
-    {
-      toWire: (value) => JSON.stringify(value),
-      jsonSchema: { type: "string" },
-    },
-  );
+const jsonParameter = <T>(parse: (text: string) => T | null, form: string) =>
+  withTraits(parsedBy(v.string(), parse, form), {
+    toWire: (value) => JSON.stringify(value),
+    jsonSchema: { type: "string" },
+  });
 
-const equalsField = jsonParameter<readonly FieldValue[]>(
-  (json) => (Array.isArray(json) && json.every(isFieldValue) ? json : null),
-  `a JSON array in which each value is null, ${boundForm}`,
+const equalsField = jsonParameter<readonly FieldValue[]>((text) => {
+  const json = equalityInText(text);
+  return Array.isArray(json) && json.every(isFieldValue) ? json : null;
+}, `a JSON array in which each value is null, ${boundForm}`);
+
+const boundField = jsonParameter(
+  (text) => boundOf(jsonInText(text)),
+  `JSON: ${boundForm} in double quotes`,
 );
-
-const boundField = jsonParameter(boundOf, `JSON: ${boundForm} in double quotes`);
 
 export const queryFields = {
   ...definitionFields,
@@ -113,7 +124,10 @@ export const queryFields = {
 
 /** An index has numbers as doubles, so up to 2,048 ids of 64 bits would match this value. */
 const isLargeId = (value: FieldValue): boolean =>
-  typeof value === "number" && Math.abs(value) >= 2 ** 53 && Math.abs(value) <= 2 ** 64;
+  isInexact(value) && Math.abs(Number(value)) <= largeIdMax;
+
+const isLongText = (value: FieldValue | undefined): boolean =>
+  typeof value === "string" && textStart(value, fieldTextLengthMax) !== value;
 
 /** Null if the parts of a query fit together. `named` writes the name of a parameter or a flag. */
 export function queryProblem(
@@ -131,6 +145,13 @@ export function queryProblem(
       at: "equals",
       problem: [detail, "give one element, and a value for each field before it"],
     };
+  }
+  const long = Object.entries({ equals, start: [start], end: [end] }).find(([, values]) =>
+    values.some(isLongText),
+  );
+  if (long !== undefined) {
+    const detail = `an index finds only the first ${fieldTextLengthMax} characters of a text, and the query has a longer one`;
+    return { at: long[0], problem: [detail, "store a hash of the text, and index that field"] };
   }
   if (equals.some(isLargeId)) {
     const detail = "an index cannot tell integers beyond 2^53 from their neighbours";

@@ -7,7 +7,6 @@ import {
   type FieldIndexDefinition,
 } from "../../state/commands/field-index.ts";
 import { depthMax } from "../../state/indexes/field-encoding.ts";
-import type { BlockedBuild } from "../../state/indexes/index-list.ts";
 import { counted } from "../../store/format/counted.ts";
 import { renderKey } from "../../store/format/terminal-text.ts";
 import type { IndexStatus } from "../../store/indexes.ts";
@@ -42,7 +41,9 @@ const pauseTexts = {
   disk: "paused until the disks have space",
 };
 
-function blockedText({ key, holder }: BlockedBuild): string {
+function blockedText({ key, holder, inexact }: NonNullable<IndexStatus["blocked"]>): string {
+  if (holder !== undefined && inexact === true)
+    return `${renderKey(key)} and ${renderKey(holder)} have numbers that are too large to compare, so store them as text`;
   if (holder !== undefined) return `${renderKey(key)} has the same value as ${renderKey(holder)}`;
   return `${renderKey(key)} has more than ${indexElementsMax} elements or ${depthMax} levels`;
 }

@@ -17,7 +17,7 @@ import {
 import { encodeIndexCommand, type IndexSlice } from "../../state/commands/field-index.ts";
 import { encodeCommand } from "../../state/commands/command-codec.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
-import { hasBaseline } from "../../state/features/known-features.ts";
+import { hasBaseline, isActive } from "../../state/features/known-features.ts";
 import { isSliceDue } from "../../state/jobs/job-migration.ts";
 import { dueSlices, sliceKeys } from "../../state/indexes/slices.ts";
 import type { ReplicaParts } from "./replica-options.ts";
@@ -98,7 +98,8 @@ export class Slices {
   #due(): Slice[] {
     const { groupSpace, machine, quota, raft } = this.#options;
     if (raft.role.kind !== "leader" || raft.role.transfer !== null) return [];
-    const due: Slice[] = machine.readRows(dueSlices);
+    const resumes = isActive(machine.applied.configuration, "release-3");
+    const due: Slice[] = machine.readRows(dueSlices).filter((op) => resumes || op !== "resume");
     // A lack of space pauses builds and the migration. The other slices free space.
     if ((groupSpace.shortage ?? quota.shortage) !== null)
       return due.filter((slice) => slice !== "build");

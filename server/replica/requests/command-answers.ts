@@ -46,6 +46,7 @@ import {
   type TransactionOperationResult,
   type TransactionCommand,
 } from "../../state/commands/transaction.ts";
+import { isInexact } from "../../state/commands/field-index.ts";
 import { rejectionCode } from "../../state/commands/rejection.ts";
 import { encodeSeriesCommand } from "../../state/commands/series-codec.ts";
 import type { SeriesCommand } from "../../state/commands/series.ts";
@@ -266,6 +267,8 @@ function failureOf({ why }: FailedResult): Failure {
   const failure: Failure = { ok: false, code, detail, outcome: "not_applied", ...field };
   if (code !== "duplicate" || !("violation" in why)) return failure;
   const { prefix, fields, values, holder } = why.violation;
+  // The values may differ, and a program takes a duplicate for stored.
+  if (values.some(isInexact)) return { ...failure, code: "too_large" };
   const duplicate = { prefix, fields, key: why.key ?? "", values };
   return { ...failure, duplicate: holder === null ? duplicate : { ...duplicate, holder } };
 }

@@ -3,6 +3,7 @@
  */
 
 import { lostJob, unknownJob } from "../../store/jobs.ts";
+import { isInexact } from "../../state/commands/field-index.ts";
 import type { Rejection } from "../../state/commands/rejection.ts";
 import { offsetText } from "../../state/commands/stream.ts";
 import type { FailedResult } from "../../state/commands/transaction.ts";
@@ -112,6 +113,10 @@ function ownText({ reason, key, numbers: [a, b], violation }: Rejection): Reject
     case "epochUnstarted":
       return { detail: "the epoch is new; begin it with the number 0", field: "Producer-Seq" };
     case "duplicate": {
+      if (violation?.values.some(isInexact) === true) {
+        const detail = `${keyText} has a number beyond 2^53, which is too large to compare with the number of another key in the unique index ${indexText}; store such ids as text`;
+        return { detail, field: "value" };
+      }
       // Messages end up in logs, so this one has neither the holder nor the values.
       const detail = `${keyText} would have the same value as another key in the unique index ${indexText}; change one of the two keys`;
       return { detail, field: "value" };

@@ -41,6 +41,10 @@ export const isStrict = (definition: FieldIndexDefinition): boolean =>
 
 export type FieldValue = null | boolean | number | string;
 
+/** An index has numbers as doubles, so other integers have the same entry as this value. */
+export const isInexact = (value: FieldValue): boolean =>
+  typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER;
+
 export const indexFieldsMax = 4;
 export const fieldPathBytesMax = 256;
 /** Maximum code points of a text in a query. An entry stores one more, so a longer text never matches by its beginning. */
@@ -56,8 +60,8 @@ export const fieldIndexesMax = 64;
 /** Maximum indexes whose prefix one key can have. */
 export const overlappingIndexesMax = 8;
 
-/** The leader proposes them (`server/state/indexes/slices.ts`). */
-export const indexSlices = ["sweep", "clear", "build"] as const;
+/** The leader proposes them (`server/state/indexes/slices.ts`). `resume` needs the feature `release-3`. */
+export const indexSlices = ["sweep", "clear", "build", "resume"] as const;
 export type IndexSlice = (typeof indexSlices)[number];
 
 export type FieldIndexCommand =

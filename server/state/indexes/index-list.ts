@@ -17,7 +17,7 @@ export interface StoredIndex extends FieldIndexDefinition {
   readonly id: number;
   /** The build has ended. */
   readonly isReady: boolean;
-  /** The build of a strict index has stopped before this key, until the next `create`. */
+  /** The build of a strict index has stopped before this key, until the next `create`, or until the key or its holder is removed. */
   readonly blocked?: BlockedBuild | undefined;
 }
 

@@ -1,5 +1,5 @@
 /**
- * The slices that build, sweep and clear indexes. Rows and bytes limit a slice, never the time, so all nodes do equal work.
+ * The slices that build, sweep and clear indexes, and that resume a blocked build. Rows and bytes limit a slice, never the time, so all nodes do equal work.
  * A slice without work changes nothing. Each slice returns about the number of rows that it has visited.
  */
 
@@ -45,7 +45,26 @@ export function dueSlices(rows: RowReader): IndexSlice[] {
   if (lastId > 0 && hasRemovedKeys(rows)) due.push("sweep");
   if (dropped.length > 0) due.push("clear");
   if (nextToBuild(rows) !== undefined) due.push("build");
+  if (resumable(rows).length > 0) due.push("resume");
   return due;
+}
+
+/** The keys that block a build. */
+export const blockersOf = ({ blocked }: FieldIndex): string[] =>
+  blocked === undefined
+    ? []
+    : [blocked.key, ...(blocked.holder === undefined ? [] : [blocked.holder])];
+
+/** A build reads no clock, so an overdue key can block it. The block lasts only while its keys exist. */
+const resumable = (rows: RowReader): FieldIndex[] =>
+  indexListIn(rows).indexes.filter((each) =>
+    blockersOf(each).some((key) => rows.revisions(key) === null),
+  );
+
+function resume(write: IndexWrite): number {
+  const indexes = resumable(write.rows);
+  for (const { id } of indexes) changeIndex(write, id, { blocked: undefined });
+  return indexes.length;
 }
 
 /** The unfinished index with the fewest keys so far, so that a small index does not wait for a large one. */
@@ -182,4 +201,5 @@ export const slices: Readonly<Record<IndexSlice, (write: IndexWrite) => number>>
   build,
   sweep,
   clear,
+  resume,
 };

@@ -7,6 +7,7 @@
  * | `expire` of a claim | its entries; their keys |
  * | removal | the ends of the queue; the place of its next part |
  * | build | the progress; the next keys; their back rows; their entries; the holders of their claims |
+ * | resume | the definitions; the keys that block builds |
  * | sweep | the ends of the queue; its first parts; their keys and back rows; their entries |
  * | clear | the progress; the next rows; the neighbours of the last row |
  *
@@ -34,6 +35,7 @@ import {
 } from "../indexes/index-rows.ts";
 import { partKey, queueEndsIn, removedQueueKey } from "../indexes/removed-keys.ts";
 import {
+  blockersOf,
   buildBytesMax,
   clearRowsMax,
   extraEntriesIn,
@@ -255,6 +257,12 @@ function* build(rows: RowReader, keysMax: number): Stages {
   yield* holders(rows, claims, null);
 }
 
+function* resume(rows: RowReader): Stages {
+  yield [keyNeed(indexListKey, anyRow)];
+  const blockers = indexListIn(rows).indexes.flatMap(blockersOf);
+  yield blockers.map((key) => keyNeed(key, "keys"));
+}
+
 function* sweep(rows: RowReader, keysMax: number): Stages {
   yield [keyNeed(removedQueueKey, anyRow)];
   const [first, end] = queueEndsIn(rows);
@@ -298,5 +306,5 @@ export const needOfIndexCommand = ({ op }: FieldIndexCommand): StagesNeed => ({
   kind: "stages",
   rowCount: sliceKeys,
   isEarly: false,
-  stages: { build, sweep, clear, create, drop }[op],
+  stages: { build, resume, sweep, clear, create, drop }[op],
 });

@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer";
 import type { SeededRandom } from "../../../lab/world/random.ts";
 import type { Command } from "../../../server/state/commands/command.ts";
-import { indexSlices, type FieldIndexCommand } from "../../../server/state/commands/field-index.ts";
+import type { FieldIndexCommand } from "../../../server/state/commands/field-index.ts";
 import { prefixRange } from "../../../server/state/commands/key-range.ts";
 import { streamOperation } from "../../../server/state/commands/stream.ts";
 import type {
@@ -44,7 +44,8 @@ export class DrawnTransactions {
 
   ofIndex(): FieldIndexCommand {
     const random = this.#random;
-    if (random.below(3) > 0) return { op: random.pick([...indexSlices, "build"]) };
+    if (random.below(3) > 0)
+      return { op: random.pick(["sweep", "clear", "build", "build"] as const) };
     return { op: random.pick(["create", "create", "drop"]), ...random.pick(indexes) };
   }
 

@@ -3,7 +3,6 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { encodeCommand } from "../../../server/state/commands/command-codec.ts";
-import { indexSlices } from "../../../server/state/commands/field-index.ts";
 import { prefixRange } from "../../../server/state/commands/key-range.ts";
 import { transactionOf } from "../../../server/state/commands/transaction.ts";
 import { newestRules } from "../../../server/state/keys/newest-rules.ts";
@@ -59,7 +58,8 @@ test("every runtime has the recorded hash, whenever it flushes or installs a sna
         scene.do(drawWrite(random, 1, values), at);
         if (at === 600)
           for (const each of definitions) doForIndex(scene, { op: "create", ...each }, at);
-        if (at % 10 === 0) doForIndex(scene, { op: random.pick(indexSlices) }, at);
+        if (at % 10 === 0)
+          doForIndex(scene, { op: random.pick(["sweep", "clear", "build"] as const) }, at);
         if (at % flushEvery === 0) scene.store.flush();
         if (at === 100 * flushEvery) copyState(first, (scene = second));
       }
