@@ -274,4 +274,27 @@ story("a schedule has its time zone and `catchUp`", async ({ kv }) => {
   assert.is(nextAt.getUTCHours(), 0);
 });
 
+story("`cancel` says so if the id has more jobs than one call covers", async ({ kv }) => {
+  for (const [finished, covered] of [
+    [false, 64],
+    [true, 62],
+  ] as const) {
+    const jobs = kv.jobs(`q${covered}`);
+    for (const count of [covered, covered + 1]) {
+      for (let added = 0; added < count; added++) {
+        await jobs.add("", { id: "a", idUntil: "ended", keepResult: "1h" });
+        const job = await taken(jobs);
+        await (finished ? job.finish({ result: 1 }) : job.fail());
+      }
+      await jobs.retryFailed();
+      if (count > covered)
+        assert.match(
+          (await rejection(jobs.cancel("a", { finished }))).message,
+          "cancel the id again",
+        );
+      assert.equal([await jobs.cancel("a", { finished }), await jobs.get("a")], [true, undefined]);
+    }
+  }
+});
+
 test.run();

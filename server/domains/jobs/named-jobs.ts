@@ -79,22 +79,30 @@ export async function findFailedJob(access: QueueAccess, id: string): Promise<Fo
 export const findExactJob = (access: QueueAccess, id: string): Promise<FoundJob> =>
   findJob(access, idInKeys(id));
 
+export interface JobsToCancel {
+  readonly jobs: readonly StoredJob[];
+  /** The place of the older jobs that one request does not cover. */
+  readonly omitted?: "queue" | "done" | undefined;
+}
+
 /** The jobs with the id that wait or run. Without such jobs, the newest failed job and the finished jobs. */
 export async function findJobsToCancel(
   access: QueueAccess,
   id: string,
-): Promise<StoredJob[] | Failure> {
+): Promise<JobsToCancel | Failure> {
   const plain = await findJob(access, idInKeys(id));
   if (!plain.ok) return plain;
   const jobs: StoredJob[] = plain.job?.place === "queue" ? [plain.job] : [];
   const prefix = recordKeyOf(access.queue, stemOf(id));
-  const queued = await idsBelow(access, prefix, cancelledMax - jobs.length);
-  if ("ok" in queued) return queued;
+  const room = cancelledMax - jobs.length;
+  const listed = await idsBelow(access, prefix, room + 1);
+  if ("ok" in listed) return listed;
+  const queued = listed.slice(0, room);
   for (const found of await Promise.all(queued.map((each) => findJob(access, each)))) {
     if (!found.ok) return found;
     if (found.job !== null) jobs.push(found.job);
   }
-  if (jobs.length > 0) return jobs;
+  if (jobs.length > 0) return { jobs, omitted: listed.length > room ? "queue" : undefined };
   const failed = await newestBelow(access, [failedPrefix(access.queue, id)]);
   const kept = await idsBelow(access, jobValueKey(access.queue, stemOf(id)), operationsMax);
   if ("ok" in kept) return kept;
@@ -104,5 +112,6 @@ export async function findJobsToCancel(
     if (found?.ok === false) return found;
     if (found?.job) jobs.push(found.job);
   }
-  return jobs;
+  const hasMore = kept.length === operationsMax || new Set(kept).size > ids.length;
+  return { jobs, omitted: hasMore ? "done" : undefined };
 }
