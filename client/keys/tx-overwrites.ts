@@ -23,6 +23,12 @@ interface LastReads {
 
 export class TxOverwrites {
   readonly #lastReads = new Map<string, LastReads>();
+  readonly #countOfReadsPast: (key: string) => number;
+
+  /** A read past `tx` sees no write of the run. */
+  constructor(countOfReadsPast: (key: string) => number) {
+    this.#countOfReadsPast = countOfReadsPast;
+  }
 
   hasRead(key: string): boolean {
     return this.#lastReads.has(key);
@@ -42,15 +48,15 @@ export class TxOverwrites {
     const write = writes[at];
     if (write?.op !== "put" && write?.op !== "delete") return;
     const { op, key } = write;
-    const reads = this.#lastReads.get(key);
-    if (reads === undefined) return;
+    const reads = this.#lastReads.get(key) ?? { seenWrites: 0, count: this.#countOfReadsPast(key) };
+    if (reads.count === 0) return;
     const earlier = writes.slice(0, at).filter((each) => changes(each, key));
     const undone = earlier.slice(reads.seenWrites).find((each) => {
       if (isDeletion(each)) return op === "put" && reads.count > 1;
       return each.op !== "put" || reads.count > 1;
     });
     if (undone === undefined) return;
-    const detail = `this \`${op}\` of ${JSON.stringify(key)} would undo an earlier \`${undone.op}\`, because no read has seen that write; change the key once, or read it again after each put, and not in parallel`;
+    const detail = `this \`${op}\` of ${JSON.stringify(key)} would undo an earlier \`${undone.op}\`, because no read has seen that write; change the key once, or read it again through \`tx\` after each put, and not in parallel`;
     throw new KvError("bad_request", detail, { field: "key", key, outcome: "not_applied" });
   }
 }

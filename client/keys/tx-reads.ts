@@ -62,8 +62,8 @@ export class TxReads implements RunReads {
   readonly #indexed: string[] = [];
   /** The keys with such a prefix that the function has written past `tx`, in this run and the earlier ones. */
   readonly #writtenPast: Set<string>;
-  /** The revisions of the keys that the function has read past `tx`. */
-  readonly #readPast = new Map<string, number>();
+  /** The keys that the function has read only past `tx`: the last revision, and the number of reads. */
+  readonly #readPast = new Map<string, { readonly revision: number; readonly count: number }>();
   /** The listed key that expires first, for times to live and for dates, which follow two clocks. */
   readonly #firstToExpire = new Map<"ttl" | "date", { entry: Entry; dueMs: number }>();
   /** The keys of the last run. The first request fetches them all. */
@@ -85,17 +85,22 @@ export class TxReads implements RunReads {
   conditionsFor(overwritten: readonly string[]): Condition[] {
     const all = [...this.conditions];
     for (const key of this.#readPast.size === 0 ? [] : new Set(overwritten)) {
-      const revision = this.#readPast.get(key);
-      if (revision !== undefined && !this.#isStated(key)) all.push({ key, revision });
+      const revision = this.#readPast.get(key)?.revision;
+      if (revision !== undefined) all.push({ key, revision });
     }
     for (const { entry } of this.#firstToExpire.values()) all.push(conditionOf(entry));
     return all.slice(0, Math.max(this.conditions.length, readsMax - this.stated.length));
   }
 
+  countOfReadsPast(key: string): number {
+    return this.#readPast.get(key)?.count ?? 0;
+  }
+
   noteRead(key: string, revision: number): void {
     if (this.#asked.has(key) || this.#listed.has(key)) return;
+    const count = this.countOfReadsPast(key) + 1;
     this.#readPast.delete(key);
-    this.#readPast.set(key, revision);
+    this.#readPast.set(key, { revision, count });
     if (this.#readPast.size > readPastMax)
       this.#readPast.delete(this.#readPast.keys().next().value ?? key);
   }
@@ -120,12 +125,9 @@ export class TxReads implements RunReads {
     if (typeof keys !== "string") return this.keyChangedBy(write);
     const mayEnter = !isDeletion && this.#isIndexed(keys);
     if (mayEnter && isOwn) this.#writtenPast.add(keys);
-    const mayConflict = mayEnter || this.#isStated(keys) || this.#readPast.has(keys);
+    const isStated = this.stated.some((each) => "key" in each && each.key === keys);
+    const mayConflict = mayEnter || isStated || this.#readPast.has(keys);
     return mayConflict ? keys : this.keyChangedBy(write);
-  }
-
-  #isStated(key: string): boolean {
-    return this.stated.some((each) => "key" in each && each.key === key);
   }
 
   #isIndexed(key: string): boolean {

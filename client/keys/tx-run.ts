@@ -6,6 +6,7 @@ import {
   checkSameClient,
   partsOfCommit,
   type AnyOperation,
+  type Condition,
   type Transaction,
 } from "./transaction.ts";
 import { changesUnder, TxOverwrites } from "./tx-overwrites.ts";
@@ -35,7 +36,7 @@ export interface RunTerms extends ReadTerms {
 
 export class TxRun {
   readonly reads: TxReads;
-  readonly overwrites: TxOverwrites = new TxOverwrites();
+  readonly overwrites: TxOverwrites = new TxOverwrites((key) => this.reads.countOfReadsPast(key));
   /** Throws if the running code may not write through `tx`. */
   checkWriter: (() => void) | null = null;
   readonly #ownWrites: OwnWrites;
@@ -95,12 +96,16 @@ export class TxRun {
     return conditions.length + operations.length === 0;
   }
 
-  /** The writes of the function, with its reads as conditions. */
-  get transaction(): Builder {
+  get #conditionsOfReads(): Condition[] {
     const overwritten = this.writes.flatMap((each) =>
       each.op === "put" || each.op === "delete" ? each.key : [],
     );
-    const conditions = this.reads.conditionsFor(overwritten);
+    return this.reads.conditionsFor(overwritten);
+  }
+
+  /** The writes of the function, with its reads as conditions. */
+  get transaction(): Builder {
+    const conditions = this.#conditionsOfReads;
     if (conditions.length === 0) return this.#own;
     return this.#txn()
       .when(...conditions)
@@ -111,13 +116,13 @@ export class TxRun {
   get statedConditions(): string | null {
     const { conditions } = this.#own[partsOfCommit];
     if (conditions.length === 0 || this.reads.isStale) return null;
-    return JSON.stringify([this.reads.conditions, conditions]);
+    return JSON.stringify([this.#conditionsOfReads, conditions]);
   }
 
   /** The keys and prefixes for which this run competes with others. A key that it only reads is not among them. */
   get contested(): { readonly client: object; readonly names: string[] } {
     const { conditions, operations, client } = this.#own[partsOfCommit];
-    const read = this.reads.conditions
+    const read = this.#conditionsOfReads
       .map((each) => ("key" in each ? each.key : ((each as { prefix?: string }).prefix ?? "")))
       .filter((name) => operations.some((operation) => changesUnder(operation, name)));
     const stated = conditions.flatMap((each) => ("key" in each ? each.key : []));

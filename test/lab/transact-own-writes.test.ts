@@ -61,6 +61,9 @@ for (const [name, way] of Object.entries(ways)) {
       (tx) => [take(tx, 3), tx.do({ op: "incr", key: "n/a" })][0],
       (tx) => Promise.all([take(tx, 3), tx.list(n).then(() => tx.put(n, "a", 6))]),
       async (tx) => {
+        for (const count of [3, 4]) tx.put(n, "a", ((await n.get("a"))?.value ?? 0) - count);
+      },
+      async (tx) => {
         for (const { key, value } of [...(await tx.list(n)), ...(await tx.list(n))])
           tx.put(n, key, value + 1);
       },
@@ -129,11 +132,13 @@ for (const [name, way] of Object.entries(ways)) {
         // Neither of these is a conflict: the commit does not overwrite `b`, and `c` is the function's own write.
         await Promise.all([n.get("b"), n.get("c")]);
         await Promise.all([elsewhere(() => n.incr("b")), n.incr("c")]);
-        if (++runs === 1) await elsewhere(() => n.incr("a"));
+        if (++runs <= 3) await elsewhere(() => n.incr("a"));
+        if (read === reads[0]) tx.when({ key: "n/a", exists: true });
+        if (read === reads[1]) tx.when({ key: "n/b", exists: true });
         tx.put(n, "a", a + 10);
         tx.put(n, "c", 0);
       });
-      assert.equal([runs, await valueAt(lab.kv, "a")], [2, 11]);
+      assert.equal([runs, await valueAt(lab.kv, "a")], [4, 13]);
     }
   });
 
