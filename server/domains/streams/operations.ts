@@ -17,7 +17,7 @@ import { operation, type Declaration } from "../../api/operations/command.ts";
 import { recencyHeaders } from "../../api/operations/read-fields.ts";
 import { byName } from "../../api/operations/shard-concern.ts";
 import { valueBytesMax } from "../../state/commands/row.ts";
-import { streamNameBytesMax } from "../../state/commands/stream.ts";
+import { streamAppendBytesMax, streamNameBytesMax } from "../../state/commands/stream.ts";
 import { documented, natural, withTraits } from "../../store/field.ts";
 import { answerRead, mayAskForEvents, readQuery } from "./reads.ts";
 import { nameOfPath } from "./stream-http.ts";
@@ -31,7 +31,12 @@ const nameSegment = withTraits(text("The name, percent-encoded. It may contain s
   jsonSchema: { type: "string", minLength: 1, maxLength: streamNameBytesMax },
 });
 
-const ofOneStream = { path: { name: nameSegment }, isData: true, shardBy: byName };
+const ofOneStream = {
+  path: { name: nameSegment },
+  isData: true,
+  shardBy: byName,
+  bodyBytesMax: streamAppendBytesMax,
+};
 
 const ofWrites = {
   ...ofOneStream,
@@ -70,13 +75,13 @@ const pageHeaders = {
 const closeHeader = { "Stream-Closed": text("`true` closes the stream after this body.") };
 
 const messages = {
-  description: `At most ${valueBytesMax} bytes. In \`application/json\`, each element of an array is a message. Text must be whole characters of UTF-8.`,
+  description: `At most ${streamAppendBytesMax} bytes. In \`application/json\`, each element of an array is a message of at most ${valueBytesMax} bytes. Text must be whole characters of UTF-8.`,
   types: anyBytesTypes,
 };
 
 const missing = { 404: "The stream does not exist." };
 const full = {
-  413: "The body is too large.",
+  413: "The body or a message is too large.",
   507: "A disk is full, or the data is above its quota.",
 };
 

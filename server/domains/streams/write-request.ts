@@ -8,10 +8,13 @@ import { unsupportedContent } from "../../api/stored-content.ts";
 import { ttlMsMax } from "../../state/commands/command.ts";
 import { valueBytesMax } from "../../state/commands/row.ts";
 import {
+  streamAppendBytesMax,
   streamLabelBytesMax,
   streamOperation,
   type StreamOperation,
 } from "../../state/commands/stream.ts";
+import { partsOf } from "../../state/streams/append-parts.ts";
+import { defaultStreamType } from "../../state/streams/stream-rows.ts";
 import { badRequest, invalidValue, notImplemented, type Failure } from "../../store/failure.ts";
 import { parseDate } from "../../store/format/deadline.ts";
 import { durationForm, parseDuration } from "../../store/format/duration.ts";
@@ -65,8 +68,11 @@ export function requestedOperation({ head, target, body }: Arrived): StreamOpera
 function valueOf(contentType: string | null, body: Uint8Array): Uint8Array | Failure {
   const value = storedMessages(contentType, body);
   if (typeof value === "string") return badRequest(`the body ${value}`, "body");
-  if (value.length <= valueBytesMax) return value;
-  const detail = `the append has more than ${valueBytesMax} bytes; send its messages in several requests`;
+  const fits = value.length <= streamAppendBytesMax;
+  if (fits && partsOf(contentType ?? defaultStreamType, value) !== null) return value;
+  const detail = fits
+    ? `a message has more than ${valueBytesMax} bytes; divide it into several messages`
+    : `the append has more than ${streamAppendBytesMax} bytes; send its messages in several requests`;
   return { ok: false, code: "too_large", detail, field: "body" };
 }
 

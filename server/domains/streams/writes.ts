@@ -4,6 +4,7 @@ import { isBytes } from "../../../client/wire/realms.ts";
 import { idempotencyKeyOf } from "../../api/headers.ts";
 import type { HttpAnswer } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
+import { unqueuedBodyBytesMax } from "../../api/operations/body-queue.ts";
 import type { NodeFacts } from "../../api/operations/http-options.ts";
 import type {
   Admitted,
@@ -15,7 +16,7 @@ import { withHeaders } from "../../api/operations/with-headers.ts";
 import { assert } from "../../base/assert.ts";
 import type { StreamOperation, StreamResult } from "../../state/commands/stream.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
-import { defaultStreamType } from "../../state/streams/stream-rows.ts";
+import { defaultStreamType, isJsonStream } from "../../state/streams/stream-rows.ts";
 import { failedOperationIn } from "../../store/failure-reason.ts";
 import type { Failure } from "../../store/failure.ts";
 import { pathOf } from "../../store/format/key-path.ts";
@@ -25,7 +26,14 @@ import { requestedOperation } from "./write-request.ts";
 
 const write = { write: true };
 
-export async function answerWrite(call: Admitted): Promise<HttpAnswer> {
+export function answerWrite(call: Admitted): Promise<HttpAnswer> {
+  const { head, body, node } = call;
+  const isLarge = isBytes(body) && body.length > unqueuedBodyBytesMax;
+  const waits = isLarge && isJsonStream(head.headers.get("content-type") ?? "");
+  return waits && node.bodyQueue ? node.bodyQueue.run(() => writeNow(call)) : writeNow(call);
+}
+
+async function writeNow(call: Admitted): Promise<HttpAnswer> {
   const operation = requestedOperation(call);
   if ("ok" in operation) return problemAnswer(operation, write);
   // Headers also decide the effect. So the store hashes the operation, not the body.

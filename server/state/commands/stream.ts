@@ -7,6 +7,11 @@ import { contentTypeBytesMax, noBytes, valueBytesMax } from "./row.ts";
 
 /** Maximum bytes of the name of a stream. */
 export const streamNameBytesMax = 1_024;
+/**
+ * Maximum bytes of an append. More than `valueBytesMax` needs the feature `release-3`. The protocol's producer sends a batch after it
+ * has reached 1 MiB, so its commas and its last message come on top of that.
+ */
+export const streamAppendBytesMax: number = 3 * valueBytesMax;
 /** Maximum bytes of a producer's id, a `Stream-Seq` and the owner in a restart. */
 export const streamLabelBytesMax = 255;
 /** Maximum bytes of a stored owner, which may also name a queue and a job (`../streams/stream-owner.ts`). */
@@ -58,10 +63,10 @@ export interface StreamOperation {
   readonly value: Uint8Array;
   readonly contentType: string | null;
   readonly closes: boolean;
-  /** For a new stream: its sliding time to live, or its date. */
+  /** The sliding time to live of the stream, or its date. If both are null, an existing stream keeps its deadline. */
   readonly idleMs: number | null;
   readonly dateMs: number | null;
-  /** For a new stream: the time for which it keeps a message. */
+  /** The time for which the stream keeps a message. It cannot change after the first message. */
   readonly keepMs: number | null;
   /** The operation fails unless this is the last offset. */
   readonly after: Offset | null;
@@ -72,6 +77,9 @@ export interface StreamOperation {
   readonly owner: string | null;
   readonly producer: Producer | null;
 }
+
+export const isLargeAppend = (operation: { readonly op: string }): boolean =>
+  operation.op === "stream" && (operation as StreamOperation).value.length > valueBytesMax;
 
 export const streamOperation = (
   key: string,
@@ -125,7 +133,7 @@ export function readStreamOperation(reader: Reader): StreamOperation | null {
   if (action === null) return null;
   const label = (): string | null => reader.textOrNil(streamLabelBytesMax);
   const fields = {
-    value: reader.bytes(valueBytesMax),
+    value: reader.bytes(streamAppendBytesMax),
     contentType: reader.textOrNil(contentTypeBytesMax),
     closes: reader.boolean(),
     idleMs: reader.countOrNil(ttlMsMax),

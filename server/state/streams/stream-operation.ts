@@ -5,7 +5,7 @@ import { decodeJson } from "../../base/json.ts";
 import type { Index } from "../../raft/entry.ts";
 import { dateOf, storedDate } from "../commands/dates.ts";
 import { rejected, type Failed } from "../commands/failed.ts";
-import type { Row } from "../commands/row.ts";
+import { valueBytesMax, type Row } from "../commands/row.ts";
 import {
   chosenOffsetMax,
   hexOf,
@@ -14,6 +14,7 @@ import {
   type StreamResult,
 } from "../commands/stream.ts";
 import type { Rows } from "../rows/rows.ts";
+import { partsOf } from "./append-parts.ts";
 import {
   defaultStreamType,
   headKey,
@@ -132,15 +133,18 @@ function append(rows: Rows, operation: StreamOperation, target: Target): StreamR
   const { head, row, revision } = target;
   const obstacle = obstacleOf(rows, operation, head);
   if (obstacle !== null) return obstacle;
+  const parts = partsOf(head.type, value);
+  if (parts === null) return rejected("valueTooLong", name, value.length, valueBytesMax);
   const putPart = (key: string, bytes: Uint8Array, keptMsMin: number): void => {
     const keptMs = head.keepMs === undefined ? undefined : Math.max(head.keepMs, keptMsMin);
     const expiresMs = keptMs === undefined ? undefined : rows.timeMs + keptMs;
     rows.put({ key, value: bytes, contentType: null, expiresMs }, revision);
   };
   let { tail } = head;
-  if (value.length > 0) {
-    tail = { start: tail.start, at: offset?.at ?? nextPosition(head, revision) };
-    putPart(messageBound(name, head.id, head.tail.at) + hexOf(tail.at), value, 0);
+  for (const part of parts) {
+    const at = offset?.at ?? nextPosition(tail, head.lead, revision);
+    putPart(messageBound(name, head.id, tail.at) + hexOf(at), part, 0);
+    tail = { start: tail.start, at };
   }
   if (producer !== null) {
     const state = jsonBytes([producer.epoch, producer.seq]);
@@ -158,8 +162,8 @@ function append(rows: Rows, operation: StreamOperation, target: Target): StreamR
 }
 
 /** A split changes the shard in the revision, and must not move a position beyond the safe integers. */
-function nextPosition({ tail, lead = 0 }: StreamHead, revision: Index): number {
-  const led = Math.min(chosenOffsetMax, lead + (revision % revisionsOfShard));
+function nextPosition(tail: Offset, lead: number | undefined, revision: Index): number {
+  const led = Math.min(chosenOffsetMax, (lead ?? 0) + (revision % revisionsOfShard));
   return Math.max(tail.at + 1, revision, led);
 }
 

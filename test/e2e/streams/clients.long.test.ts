@@ -69,6 +69,30 @@ scenario("the client for TypeScript writes at one node, and reads at another", a
   await handle.delete();
 });
 
+scenario(
+  "the default batches of the client for TypeScript are stored through a follower",
+  async () => {
+    if (missing !== null) return lacksProgram(missing);
+    const client = await loadClient();
+    const follower = must((await cluster().followers())[0], "there is a follower");
+    const url = urlAt(follower, "/v1/stream/batches");
+    const handle = await client.DurableStream.create({ url, contentType });
+    const { seen, ended } = followersOf(client, url);
+    const messages = Array.from({ length: 75_000 }, (_, at) => String(at).padEnd(98));
+    const texts = messages.map((each) => JSON.stringify(each));
+    await Promise.all(texts.slice(0, 15_000).map((each) => handle.append(each)));
+    const errors: unknown[] = [];
+    const onError = (error: unknown): number => errors.push(error);
+    const producer = new client.IdempotentProducer(handle, "p", { onError });
+    for (const each of texts.slice(15_000)) producer.append(each);
+    await producer.close();
+    await ended;
+    assert.equal(errors, []);
+    for (const each of Object.values(seen)) assert.ok(each.join() === messages.join());
+    await cluster().assertSameState();
+  },
+);
+
 scopedTest("the client for Python writes at one node, and reads at another", async (scope) => {
   if (
     !commandSucceeds("python3", "-c", "import ensurepip, sys; assert sys.version_info >= (3, 10)")

@@ -4,7 +4,9 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EventReader } from "../../server/domains/streams/event-reader.ts";
 import { Cluster, type ClusterNode } from "../cluster.ts";
+import { commandLineOf } from "../executable.ts";
 import { createKeyspaceAt } from "../keyspaces.ts";
+import { KvProcess } from "../process.ts";
 import { scenario, shared } from "../scope.ts";
 import { throughout, until } from "../wait.ts";
 import { asText, metricAt, sendJson, urlAt, waitMs } from "./scene.ts";
@@ -51,6 +53,32 @@ scenario("every node creates, appends, polls, follows and deletes", async () => 
     assert.is(await events.rest(), "ab");
     assert.is((await node.ask("GET", path)).status, 404);
   }
+});
+
+scenario("the largest body passes a relay, an export and an import", async (scope) => {
+  const path = inShop("large");
+  const body = `${"\u0001".repeat(1 << 20)}${"ä".repeat(1 << 20)}`;
+  await cluster().node(1).ask("PUT", path, asText(""));
+  for (const node of cluster().nodes)
+    assert.is((await node.ask("POST", path, asText(body))).status, 204);
+  const copying = new KvProcess(scope, {
+    name: "export and import",
+    command: [
+      "sh",
+      "-c",
+      '"$@" export large --keyspace shop | "$@" import',
+      "sh",
+      ...commandLineOf("executable"),
+    ],
+    environment: { KV_TOKEN: String(cluster().token), KV_ENDPOINTS: urlAt(cluster().node(1), "") },
+  });
+  assert.is((await copying.endsWithin(waitMs)).code, 0, copying.stderr);
+  const copy = "/v1/stream/large";
+  await cluster()
+    .node(1)
+    .ask("POST", copy, asText("", { "stream-closed": "true" }));
+  assert.ok((await (await follow(cluster().node(2), copy)).rest()) === body.repeat(3));
+  await cluster().node(1).ask("DELETE", copy);
 });
 
 scenario("a reader that disconnects frees its place", async () => {

@@ -233,4 +233,65 @@ test("the condition on a job holds for its taker, and for no earlier taker", asy
   assert.equal([await holds(first), await holds(second)], [false, true]);
 });
 
+const mebibyte = 1 << 20;
+const asJson = { "content-type": "application/json" };
+const producer = { "producer-id": "p", "producer-epoch": "0", "producer-seq": "0" };
+
+/** All pages of the stream `s`. */
+async function pagesOf(scene: Scene): Promise<string[]> {
+  const pages: string[] = [];
+  for (let offset = "-1"; ;) {
+    const response = await scene.ask(`GET s?offset=${offset}`);
+    pages.push(await response.text());
+    if (response.headers.has("stream-up-to-date")) break;
+    offset = response.headers.get("stream-next-offset") ?? "";
+  }
+  for (const page of pages) assert.ok(Buffer.byteLength(page) <= mebibyte);
+  return pages;
+}
+
+test("the largest default batch of the protocol's producer is stored once", async () => {
+  const scene = new Scene();
+  await scene.ask("PUT s", asJson);
+  const body = `[${"1,".repeat(mebibyte - 1)}"${"x".repeat(mebibyte - 4)}"]`;
+  for (const outcome of ["200", "204"])
+    assert.is(await scene.outcome("POST s", { ...asJson, ...producer }, body), outcome);
+  assert.ok(`[${(await pagesOf(scene)).map((page) => page.slice(1, -1)).join(",")}]` === body);
+});
+
+test("a large body is divided between messages, lines or characters", async () => {
+  const [ofJson, ofLines, ofCharacters] = [new Scene(), new Scene(), new Scene()];
+  const messages = Array.from({ length: 900 }, (_, at) => [{ at }, '\\",]}'.repeat(200)]);
+  const body = JSON.stringify(messages, null, 1);
+  for (const outcome of ["201", "200"])
+    assert.is(await ofJson.outcome("PUT s", { ...asJson, ...closing }, body), outcome);
+  const pages = await pagesOf(ofJson);
+  assert.equal([pages.length, pages.flatMap((page) => JSON.parse(page))], [2, messages]);
+
+  const [lines, characters] = ["ab\n".repeat(400_000), `a${"😀".repeat(300_000)}`];
+  await ofLines.ask("PUT s", {}, lines);
+  await ofCharacters.ask("PUT s", {}, characters);
+  const [first = "", second] = await pagesOf(ofLines);
+  assert.ok(first.endsWith("\n") && first + second === lines);
+  assert.ok((await pagesOf(ofCharacters)).join("") === characters);
+});
+
+test("a message or a body that is too large stores nothing", async () => {
+  const scene = new Scene();
+  await scene.ask("PUT s", asJson);
+  for (const body of [`[1,"${"x".repeat(mebibyte - 3)}",2]`, `[${"1,".repeat(1.5 * mebibyte)}1]`])
+    assert.is(await scene.outcome("POST s", asJson, body), "413 body");
+  assert.equal(await pagesOf(scene), ["[]"]);
+});
+
+test("under a hold, a body has at most one value, and a stream keeps its settings", async () => {
+  const scene = new Scene(new TestStore({ featuresOf: "2.0.0" }));
+  await scene.ask("PUT s");
+  assert.is(await scene.outcome("POST s", {}, "x".repeat(mebibyte + 1)), "501 body");
+  assert.is(await scene.outcome("POST s", {}, "x".repeat(mebibyte)), "204");
+  const append = { op: "appendStream", stream: "s", contentType: "text/plain", value: "a" };
+  await scene.json("/v1/txn", { then: [{ ...append, ttl: "1h", keep: "1h" }] });
+  assert.is((await scene.ask("HEAD s")).headers.get("stream-ttl"), null);
+});
+
 test.run();
