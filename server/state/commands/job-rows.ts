@@ -46,7 +46,7 @@ export interface JobState {
   readonly isTaken?: true | undefined;
   /** No taker has the job, although it has `isTaken`. Only `isLeased` reads this field, so the next take drops it. */
   readonly isGivenBack?: true;
-  /** A worker of 1.4.0 has asked for the job, and would misread its steps. `jobStateIn` leaves this field out, so the next take drops it. */
+  /** An older worker has asked for the job, and would misread its steps. `jobStateIn` leaves this field out, so the next take drops it. */
   readonly isWithheld?: true;
   /** A newer job of the id of this failed job has begun. Only `jobs/debounced-jobs.ts` reads this field, because a move by the rules of 2.0.0 must drop it. */
   readonly isOutdated?: true;
