@@ -7,9 +7,36 @@ import { simulate } from "../../../../lab/simulate.ts";
 import { kvErrorOf } from "../../../client/errors.ts";
 import { withStore } from "../../../client/store.ts";
 import { client } from "../../asker.ts";
+import { TestStore } from "../../test-store.ts";
 
 const byIdOf = (kv: Client) => kv.typed(json(), "user/").index(["id"], { unique: true });
 const named = "prefix=user/&fields=id&unique=true";
+
+/** The first build meets an overdue key, because the node of this store sweeps nothing by itself. */
+async function statesAfterExpiry(overdue: string, store = new TestStore()): Promise<unknown[]> {
+  const { ask } = client({}, store);
+  for (const key of "ab")
+    await ask("PUT", `/v1/kv/user/${key}?ttl=${key === overdue ? 1 : 60}s`, { body: '{"id":1}' });
+  store.timeMs += 2_000;
+  const states: unknown[] = [];
+  // This store runs the due slices after each new index.
+  for (const index of [named, "prefix=other/&fields=id"]) {
+    await ask("PUT", `/v1/indexes?${index}`);
+    const { indexes } = (await ask("GET", "/v1/indexes?prefix=user/")).json;
+    states.push((indexes as { state: string }[])[0]?.state);
+  }
+  return states;
+}
+
+test("an overdue key blocks no build, but a live one does", async () => {
+  for (const overdue of "ab") assert.equal(await statesAfterExpiry(overdue), ["building", "ready"]);
+  assert.equal(await statesAfterExpiry("none"), ["blocked", "blocked"]);
+});
+
+test("under a hold, a blocked build does not claim to continue", async () => {
+  const [state] = await statesAfterExpiry("a", new TestStore({ featuresOf: "2.0.0" }));
+  assert.is(state, "blocked");
+});
 
 test("the leader continues a build when one of the two keys has expired", () =>
   simulate({ nodes: 1, seeds: 1 }, async (lab) => {
