@@ -80,7 +80,7 @@ export function retryFailedJobs(requests: QueueRequests<RetryFailedOptions>): Pr
       const page = await requests.send({ method: "POST", action: "retry", body: { id, before } });
       const { retried, more } = page;
       if (typeof retried !== "number") throw notOfNode("unknown");
-      if (retried > 0) effect.mark();
+      if (retried > 0 || page["outdated"] !== undefined) effect.mark();
       count += retried;
       if (more !== true) return count;
       before = page["before"];
