@@ -40,9 +40,9 @@ import {
 } from "./stream-reading.ts";
 import { responseTo } from "./stream-response.ts";
 
-/** The settings that a stream gets if a call creates it. An existing stream keeps its settings. */
+/** Each write gives the stream these settings. An existing stream keeps a setting that is left out. */
 export interface StreamOptions {
-  /** Each message is deleted after this time. Default: never. */
+  /** Each message is deleted after this time. Default: never. If a stream has messages, a write with another time rejects with `conflict`. */
   readonly keep?: Duration | undefined;
   /** The stream is deleted after this time without reads and writes. */
   readonly ttl?: Duration | undefined;

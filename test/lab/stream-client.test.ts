@@ -115,6 +115,62 @@ story("an append commits with its transaction, or not at all", async ({ kv }) =>
   assert.equal([await stored(stream), await kv.get("k")], [[1, 3], undefined]);
 });
 
+story("a write gives an existing stream the deadline that it names", async (lab) => {
+  const stream = (name: string, options = {}) => lab.kv.stream(name, json(), options);
+  const [soon, inAMinute] = [{ ttl: "5s" }, { expiresAt: Date.now() + 60_000 }];
+  await stream("added").append(1);
+  await stream("added", soon).append(2);
+  await stream("closed").close();
+  await stream("closed", soon).close();
+  await stream("omitted", soon).append(1);
+  await stream("omitted").append(2);
+  await stream("dated", soon).append(1);
+  await stream("dated", inAMinute).append(2);
+  await stream("sliding", inAMinute).append(1);
+  await stream("sliding", { ttl: "1h" }).append(2);
+  const names = ["added", "closed", "omitted", "dated", "sliding"];
+  const left = async (): Promise<string[]> => {
+    const infos = await Promise.all(names.map((name) => stream(name).info()));
+    return names.filter((_, at) => infos[at] !== undefined);
+  };
+  await lab.sleep("10s");
+  assert.equal(await left(), ["dated", "sliding"]);
+  await lab.sleep("1m");
+  assert.equal(await left(), ["sliding"]);
+});
+
+story("a stream with messages rejects another `keep`, unless it restarts", async (lab) => {
+  const stream = (options = {}) => lab.kv.stream("s", json(), options);
+  await restart(lab, 1);
+  const { code, outcome, message } = await rejection(stream({ keep: "5s" }).append(2));
+  assert.equal([code, outcome, await stored(stream())], ["conflict", "not_applied", [1]]);
+  assert.match(message, "has no `keep`");
+  const fields = { stream: "s", contentType: "application/json", owner: "step", keep: "5s" };
+  await lab.kv
+    .txn()
+    .do({ op: "restartStream", ...fields })
+    .commit();
+  await stream({ keep: 5_000 }).append(3);
+  await stream().append(4);
+  assert.match((await rejection(stream({ keep: "6s" }).append(5))).message, "`keep` of 5 s");
+  await lab.sleep("10s");
+  assert.equal(await stored(stream()), []);
+});
+
+story("a deploy may change the settings of an output while its job waits", async (lab) => {
+  const [jobs, before] = [lab.kv.jobs("q"), lab.kv.stream("reply", json(), { keep: "1d" })];
+  await jobs.add("", { id: "j", output: before, retry: [], keepResult: "1h" });
+  const reply = lab.kv.stream("reply", json(), { keep: "2d", ttl: "5s" });
+  const worker = startWorker(jobs, (job) =>
+    job.step("s", async () => void (await job.output(reply)).write("\ud83d")),
+  );
+  await jobs.result("j");
+  await worker.stop();
+  assert.equal(await stored(reply), ["\ud83d"]);
+  await lab.sleep("10s");
+  assert.is(await reply.info(), undefined);
+});
+
 story("a trimmed offset is an error, and another stream is a restart", async (lab) => {
   const stream = lab.kv.stream("s", json(), { keep: "5s" });
   const { offset } = await stream.append(1);

@@ -102,9 +102,9 @@ const appendCommand = ownCommand({
   flags: {
     contentType: "such as application/json (default: the type of the stream, or text)",
     close: "close the stream after this message",
-    ttl: "a new stream ends after this time without reads and writes",
-    expiresAt: "a new stream ends at this date",
-    keep: "a new stream keeps each message for this time",
+    ttl: "the stream ends after this time without reads and writes",
+    expiresAt: "the stream ends at this date",
+    keep: "the stream keeps each message for this time; its first message decides it",
     ...onceFlag,
   },
   check({ value, ttl, expiresAt }) {

@@ -8,6 +8,7 @@ import type { Rejection } from "../../state/commands/rejection.ts";
 import { offsetText } from "../../state/commands/stream.ts";
 import type { FailedResult } from "../../state/commands/transaction.ts";
 import { unreachable } from "../../base/assert.ts";
+import { renderTime } from "../../store/format/time-text.ts";
 
 export interface RejectionText {
   readonly detail: string;
@@ -88,6 +89,11 @@ function ownText({ reason, key, numbers: [a, b], violation }: Rejection): Reject
     case "streamOfStep": {
       const detail = `the stream ${keyText} is the output of a step, whose next run would erase this message; write it through \`job.output\`, or append to another stream`;
       return { detail, field: "value" };
+    }
+    case "streamKeep": {
+      const kept = Number(a) === 0 ? "no `keep`" : `a \`keep\` of ${renderTime(Number(a))}`;
+      const detail = `the stream ${keyText} has ${kept}, which cannot change after its first message; leave out \`keep\`, or use a new stream`;
+      return { detail, field: "keep" };
     }
     case "streamClosed":
       return { detail: `the stream ${keyText} is closed; append to a new stream`, field: "close" };

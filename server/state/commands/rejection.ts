@@ -40,6 +40,7 @@ export const rejectionReasons = [
   "producerGap",
   "epochUnstarted",
   "streamOfStep",
+  "streamKeep",
 ] as const;
 
 export type RejectionReason = (typeof rejectionReasons)[number];
@@ -59,6 +60,7 @@ export interface Rejection {
    * - `valueTooLong`: the length, the maximum
    * - `resultsTooLarge`: the maximum of bytes, the maximum of rows
    * - `streamClosed`, `streamMoved`: `start` and `at` of the last offset
+   * - `streamKeep`: the time for which the stream keeps a message, or 0 if it keeps all
    * - `producerFenced`: the epoch of the producer
    * - `producerGap`, `epochUnstarted`: the next sequence number of the producer
    */

@@ -21,6 +21,7 @@
  * | `job-records` | stores a job as keys | `jobs/` |
  * | `release-3`, which a hold to 2.0.0 lacks too | lets a newer debounced job pass an older one, and opens no output in a retry | `job-returns.ts` |
  * | `release-3` | lets an open output expire | this file |
+ * | `release-3` | ignores the settings in a write to an existing stream | `stream-settings.ts` |
  *
  * The other features of the baseline only allow new commands, which earlier logs do not contain.
  *
@@ -36,6 +37,7 @@ import { earlierJobRules } from "./earlier-jobs.ts";
 import { rememberAsBefore, rememberUnjoined } from "./earlier-requests.ts";
 import { runPlainSeriesCommand } from "./plain-series.ts";
 import { withSentence } from "./sentences.ts";
+import { withoutLaterSettings } from "./stream-settings.ts";
 
 /** `has` tells whether a feature is in force. With all features, the result has the members of `newest`. */
 export function withEarlierRules(newest: Rules, has: (feature: Feature) => boolean): Rules {
@@ -47,7 +49,10 @@ export function withEarlierRules(newest: Rules, has: (feature: Feature) => boole
     ...(!has("unlimited-expiry") && { deadlinesMax }),
     ...(!has("exact-lease-counts") && { putProblem: attachProblem }),
     ...(!has("series-blocks") && { runSeriesCommand: runPlainSeriesCommand }),
-    ...(!has("release-3") && { outlivesDeadline: () => false }),
+    ...(!has("release-3") && {
+      outlivesDeadline: () => false,
+      streamOperation: withoutLaterSettings,
+    }),
     jobs: earlierJobRules(newest.jobs, has),
   };
 }

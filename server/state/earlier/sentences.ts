@@ -53,6 +53,7 @@ function releasedSentence({ reason, key, numbers: [a, b] }: Rejection): string {
     case "streamType":
     case "streamOwned":
     case "streamOfStep":
+    case "streamKeep":
     case "streamClosed":
     case "streamMoved":
     case "streamSeq":

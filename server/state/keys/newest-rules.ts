@@ -4,7 +4,9 @@
  */
 
 import type { CommandResult } from "../commands/command.ts";
+import type { StreamOperation } from "../commands/stream.ts";
 import { jobRules, type JobRules } from "../jobs/job-rules.ts";
+import type { RowReader } from "../rows/rows.ts";
 import { runSeriesCommand } from "../series/series.ts";
 import { outlivesDeadline } from "./expire.ts";
 import { putProblem } from "./lease-operations.ts";
@@ -20,6 +22,8 @@ export interface Rules {
   readonly outlivesDeadline: typeof outlivesDeadline;
   readonly putProblem: typeof putProblem;
   readonly runSeriesCommand: typeof runSeriesCommand;
+  /** The operation on a stream as it is executed. */
+  readonly streamOperation: (rows: RowReader, operation: StreamOperation) => StreamOperation;
   readonly jobs: JobRules;
 }
 
@@ -32,5 +36,6 @@ export const newestRules: Rules = {
   outlivesDeadline,
   putProblem,
   runSeriesCommand,
+  streamOperation: (_, operation) => operation,
   jobs: jobRules,
 };

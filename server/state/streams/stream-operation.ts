@@ -111,7 +111,7 @@ const isEqual = (head: StreamHead, row: Row, asked: StreamOperation): boolean =>
   (head.keepMs ?? null) === asked.keepMs &&
   (dateOf(row.expiresMs) ?? null) === asked.dateMs;
 
-/** The stream keeps its settings. An empty one keeps its offset too, so its readers have nothing to discard. */
+/** The stream keeps the settings that the operation does not name. An empty stream keeps its offset too, so its readers have nothing to discard. */
 function restart(rows: Rows, operation: StreamOperation, target: Target): StreamResult | Failed {
   const { key: name } = operation;
   const { head, revision } = target;
@@ -130,9 +130,25 @@ function restart(rows: Rows, operation: StreamOperation, target: Target): Stream
 
 function append(rows: Rows, operation: StreamOperation, target: Target): StreamResult | Failed {
   const { key: name, value, closes, producer, seq, offset } = operation;
-  const { head, row, revision } = target;
-  const obstacle = obstacleOf(rows, operation, head);
-  if (obstacle !== null) return obstacle;
+  const { row, revision } = target;
+  const obstacle = obstacleOf(rows, operation, target.head);
+  if (obstacle?.op === "failed") return obstacle;
+  const head = withSettings(target.head, operation);
+  // The stored messages have their deadlines. Later messages that expire before them would leave a gap.
+  if (head.keepMs !== target.head.keepMs && head.tail.at > 0)
+    return rejected("streamKeep", name, target.head.keepMs ?? 0);
+  const putHead = (next: StreamHead): void => {
+    const expiresMs = deadlineOf(rows, operation, { head, row, revision });
+    rows.put(
+      { key: headKey(name), value: jsonBytes(next), contentType: null, expiresMs },
+      revision,
+    );
+  };
+  if (obstacle !== null) {
+    // The close of a closed stream changes only its settings.
+    if (head !== target.head) putHead(head);
+    return obstacle;
+  }
   const parts = partsOf(head.type, value);
   if (parts === null) return rejected("valueTooLong", name, value.length, valueBytesMax);
   const putPart = (key: string, bytes: Uint8Array, keptMsMin: number): void => {
@@ -156,9 +172,16 @@ function append(rows: Rows, operation: StreamOperation, target: Target): StreamR
   const lead =
     offset !== null && tail.at > revision ? tail.at - (revision % revisionsOfShard) : head.lead;
   const next = { ...head, tail, lead, seq: seq ?? head.seq, ...closing };
-  const expiresMs = deadlineOf(rows, operation, target);
-  rows.put({ key: headKey(name), value: jsonBytes(next), contentType: null, expiresMs }, revision);
+  putHead(next);
   return resultOf(next, { isCreated: row === null });
+}
+
+/** Returns `head` itself if the operation names no date and no other setting. A date replaces a time to live. */
+function withSettings(head: StreamHead, asked: StreamOperation): StreamHead {
+  const idleMs = asked.dateMs === null ? (asked.idleMs ?? head.idleMs) : undefined;
+  const keepMs = asked.keepMs ?? head.keepMs;
+  const isSame = idleMs === head.idleMs && keepMs === head.keepMs && asked.dateMs === null;
+  return isSame ? head : { ...head, idleMs, keepMs };
 }
 
 /** A split changes the shard in the revision, and must not move a position beyond the safe integers. */
@@ -173,8 +196,7 @@ const idleDeadline = (rows: Rows, idleMs: number): number =>
 
 function deadlineOf(rows: Rows, { dateMs }: StreamOperation, { head, row }: Target) {
   if (head.idleMs !== undefined) return idleDeadline(rows, head.idleMs);
-  if (row !== null) return row.expiresMs;
-  return dateMs === null ? undefined : storedDate(dateMs);
+  return dateMs === null ? row?.expiresMs : storedDate(dateMs);
 }
 
 const isAt = (a: Offset, b: Offset): boolean => a.start === b.start && a.at === b.at;
