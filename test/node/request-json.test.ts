@@ -41,8 +41,11 @@ scenario("each route with JSON rejects too many levels and too many values", asy
       const answer = await send(target, `${json}\n`, method);
       if (!expected.test(answer)) wrong.push(`${operationId}: ${answer}`);
     };
-    await check(nested(jsonDepthMax + 1), /^400 .*(too deeply|supportedVersions)/);
-    if (["callObject", "createStream", "appendStream"].includes(operationId)) continue;
+    // The array around the messages of a stream is no level.
+    const hasMessages = ["createStream", "appendStream"].includes(operationId);
+    const depth = jsonDepthMax + (hasMessages ? 2 : 1);
+    await check(nested(depth), /^400 .*(too deeply|supportedVersions)/);
+    if (hasMessages || operationId === "callObject") continue;
     // The routes for members and leaders have a lower limit for their bytes.
     const tooMany = /^413 .*too many JSON values|^400 .*(than 4096 bytes|supportedVersions)/;
     await check(zeros(operationId === "signalJob" ? stepValueBytesMax : jsonValuesMax), tooMany);
@@ -93,7 +96,9 @@ scenario("only its size limits the number of values in a signal, a call or an ap
   assert.match(await send("/v1/objects/kind/a/method", args), /^404 /);
   assert.match(await send("/v1/stream/long", args, "PUT"), /^201 /);
   assert.match(await send("/v1/stream/long", args), /^204 /);
-  assert.match(await send("/v1/stream/long", zeros(defaultLimits.valueBytesMax / 2)), /^413 /);
+  const message = zeros(defaultLimits.valueBytesMax / 2);
+  assert.match(await send("/v1/stream/long", `[${message}]`), /^413 /);
+  assert.match(await send("/v1/stream/long", zeros(2 * defaultLimits.valueBytesMax)), /^413 /);
 });
 
 scenario("the node does other work between large bodies that arrive together", async () => {

@@ -181,6 +181,7 @@ const newestRejections: readonly (readonly TransactionOperation[])[] = [
   [sent(0, 1)],
   [sent(0, 0), sent(1, 1)],
   [onStream({ action: "restart", owner: "job:q/1/step", value: none }), onStream()],
+  [onStream(), onStream({ keepMs: 1 })],
 ];
 
 function rememberedNow(then: readonly TransactionOperation[]): Uint8Array {

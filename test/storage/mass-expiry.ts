@@ -39,6 +39,7 @@ export function expireAll(scene: Scene, scale: number, UsedApplier: typeof Appli
   };
   let timeMs = 0;
   const applier = new UsedApplier({
+    clock: { monotonicMs: () => 0 },
     machine: store,
     limits: {
       ...defaultLimits,

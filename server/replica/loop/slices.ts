@@ -85,8 +85,9 @@ export class Slices {
   #logMigration(due: readonly Slice[]): void {
     const { inform, machine } = this.#options;
     const [was, is] = [this.due.includes("migrateJobs"), due.includes("migrateJobs")];
-    if (is && !was) inform?.("converting the jobs of an earlier release, beside the requests");
-    if (was && !is && !machine.readRows(isSliceDue)) inform?.("converted all jobs");
+    if (is && !was)
+      inform?.("searching the keys once for jobs in an earlier format, to convert them");
+    if (was && !is && !machine.readRows(isSliceDue)) inform?.("all jobs have the present format");
   }
 
   #shareOf(due: readonly Slice[]): number | null {

@@ -6,7 +6,7 @@ import { nodesWith, type ShardSurvey } from "./shard-survey.ts";
 const texts = {
   builds_index: "an index is being built; see kv index list",
   clears_index: "the entries of a dropped index are being deleted",
-  converts_jobs: "the jobs of an earlier release are being converted",
+  converts_jobs: "the keys are searched once for jobs in an earlier format, to convert them",
 } satisfies Partial<Record<ReplicaCondition, string>>;
 
 export function workNotes(survey: ShardSurvey): string[] {
