@@ -20,6 +20,7 @@ import { reasonOf } from "./failure-reason.ts";
 import { isOfResult, type JobCodecs } from "./job-codecs.ts";
 import { explainLoss, givingBack, type JobCustody } from "./job-custody.ts";
 import { queueOfPath, type JobOccurrence } from "./job-port.ts";
+import { checkWriterOfTransaction } from "./step-attempts.ts";
 import type { TokenCall } from "./job-token.ts";
 
 export interface FinishOptions<R = unknown> {
@@ -202,6 +203,7 @@ export class Job<T = Uint8Array, R = unknown> {
       const call = { signal: checkOptions("transact", options).signal };
       return transact(transaction, {
         ...{ txn: port.txn, call, closing: port.closing },
+        checkWriter: checkWriterOfTransaction,
         onRepeat: (reason) => repeats.note(reason),
         commit: async (run, result) => {
           const writes = run.transaction;

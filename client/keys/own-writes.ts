@@ -105,6 +105,14 @@ export function callingRun(home: KeyHome): RunReads | null {
   return run !== undefined && isSameHome(home, run.terms.home) === true ? run.reads : null;
 }
 
+/** The runs of all functions within which the present call is made. */
+export function enclosingRuns(): RunReads[] {
+  const runs: RunReads[] = [];
+  for (let each = running.getStore(); each !== undefined; each = each.outer)
+    if (each.reads !== null) runs.push(each.reads);
+  return runs;
+}
+
 /** The writes that a transaction may make. */
 export const writesOf = ({ then, else: otherwise }: TransactionJson): KeyWrite[] =>
   then.concat(otherwise).flatMap((part): KeyWrite[] => {

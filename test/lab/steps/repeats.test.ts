@@ -179,4 +179,34 @@ story("an inner step cannot write through the `tx` of an outer step", async (lab
   assert.is((await lab.kv.get("n"))?.text(), "2");
 });
 
+story("a step cannot write through the `tx` of a transaction around it", async (lab) => {
+  const count = { op: "incr", key: "n" } as const;
+  type Around = (job: ResumableJob, act: (tx: Tx) => Promise<void>) => Promise<unknown>;
+  const arounds: Record<string, Around> = {
+    commit: (job, act) => job.commit(act),
+    transact: (_, act) => lab.kv.transact(act),
+    stepped: (job, act) => job.step("around", () => lab.kv.transact(act)),
+  };
+  for (const [name, around] of Object.entries(arounds)) {
+    for (const isNested of [false, true]) {
+      const wrong = await outcomeOf(lab, `${name}-${isNested}`, (job) =>
+        around(job, async (tx) => {
+          const write = () => job.step("inner", () => void tx.do(count));
+          await (isNested ? job.step("middle", write) : write());
+        }),
+      );
+      assert.match(String(wrong), 'the step "inner" writes to the `tx` of a transaction', name);
+    }
+    const right = await outcomeOf(lab, name, (job) =>
+      around(job, async (tx) => {
+        await job.step("own", (own) => void own.do(count));
+        await job.step("nested", () => lab.kv.transact((own) => void own.do(count)));
+        tx.do(count);
+      }),
+    );
+    assert.is(right, undefined, name);
+  }
+  assert.is((await lab.kv.get("n"))?.text(), "9");
+});
+
 test.run();
