@@ -1,7 +1,6 @@
 /** The queues of the cluster into which an import stores jobs. */
 
 import type { ShardLayout } from "../../client/wire/shard-key.ts";
-import { idInKeys, stemOf } from "../../server/api/operations/new-jobs.ts";
 import {
   duePrefix,
   failedQueue,
@@ -12,7 +11,7 @@ import {
 } from "../../server/state/commands/job-rows.ts";
 import { laneOfState } from "../../server/state/jobs/job-groups.ts";
 import { jobStateIn } from "../../server/state/jobs/job-state.ts";
-import { heldIdOf, stemOfId } from "../../server/state/jobs/reused-ids.ts";
+import { heldIdOf, idInKeys, stemOf, stemOfId } from "../../server/state/jobs/reused-ids.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused } from "./batches.ts";
 import type { Exported } from "./entry.ts";

@@ -4,6 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError, type Job } from "../../client/client.ts";
 import { simulate, type Lab, type Story } from "../../lab/simulate.ts";
+import { startWorker, until } from "./job-scene.ts";
 import { refusal, rejection, relayedClient, type ClientRelay } from "./relayed-client.ts";
 
 const story = (name: string, run: Story): void =>
@@ -99,6 +100,27 @@ story("a worker that loses a job before it begins goes on with the next one", as
   await kv.jobs("mail").work((job) => seen.push(job.text()), options);
   assert.equal([others, seen], [["one 2"], ["two"]]);
   assert.match(warnings.join(), "was lost before this program could begin it");
+});
+
+story("a lost occurrence without overlap returns when the next one has ended", async (lab) => {
+  const jobs = lab.kv.jobs("mail");
+  let later: Job | undefined;
+  const { kv } = relayedClient(
+    lab,
+    handingOver(async () => {
+      if (later !== undefined) return;
+      await lab.sleep("1500ms");
+      later = await jobs.take({ wait: "1s" });
+    }),
+  );
+  await jobs.schedule("s", { every: "1s", overlap: false }, "", { retry: [] });
+  const seen: string[] = [];
+  const worker = startWorker(kv.jobs("mail"), (job) => seen.push(job.id), { ttl: "1s" });
+  await lab.sleep("10s");
+  assert.equal([seen, (await jobs.status()).failed], [[], 1]);
+  await later?.finish();
+  await until(lab, () => seen.some((id) => id < String(later?.id)));
+  await worker.stop();
 });
 
 story("`onLost` hears of a job that cannot be finished or given back", async (lab) => {

@@ -196,6 +196,7 @@ for (const layout of ["records", "keys", "migrating"] as const) {
       applyCold(queue, add(jobCount, optionsOf(jobCount)), step(token, "second"));
       applyCold(queue, { op: "finishJob", queue: "q", token, result: null });
       if (layout === "keys") return;
+      applyCold(queue, add(jobCount - 7, { idUntil: "taken" }));
       const moves = (["renew", "untried", "back", "fail", "suspend"] as const).map((each, at) => ({
         ...({ op: "moveJob", queue: "q", token: queue.taken[at] ?? "", wallMs: 1 } as const),
         move: { kind: each },

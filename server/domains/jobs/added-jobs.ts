@@ -1,6 +1,7 @@
 /** Reads the tokens and ids of new jobs from the result of their transaction. */
 
 import { tokensFrom } from "../../state/earlier/job-additions.ts";
+import { reusedIdIn } from "../../state/jobs/reused-ids.ts";
 import { failedOperationIn } from "../../store/failure-reason.ts";
 import type { AddedAnswer, NewJob } from "../../store/jobs.ts";
 import { idOfJob } from "../../api/operations/new-jobs.ts";
@@ -22,7 +23,7 @@ export function addedAnswer(
   const added = results.map(({ token, isAdded }, at) => ({
     token: isAdded ? token : null,
     id: idOfJob(token, jobs[at]?.options),
-    uniqueId: jobs[at]?.options?.idUntil && idOfJob(token),
+    uniqueId: jobs[at]?.options?.idUntil && (reusedIdIn(idOfJob(token)) ?? undefined),
   }));
   return { ok: true, jobs: added, revision: done.revision };
 }

@@ -6,10 +6,11 @@
 
 import { failedQueue, jobValueKey } from "../../state/commands/job-rows.ts";
 import { operationsMax } from "../../state/commands/transaction.ts";
+import { hasMark } from "../../state/jobs/debounced-jobs.ts";
 import { recordKeyOf } from "../../state/jobs/job-record.ts";
-import { reusedIdIn } from "../../state/jobs/reused-ids.ts";
+import { jobStateIn } from "../../state/jobs/job-state.ts";
+import { idInKeys, reusedIdIn, stemOf } from "../../state/jobs/reused-ids.ts";
 import type { Failure } from "../../store/failure.ts";
-import { idInKeys, stemOf } from "../../api/operations/new-jobs.ts";
 import { findJob, type FoundJob, type StoredJob } from "./job-lookup.ts";
 import type { QueueAccess } from "./queue-access.ts";
 import { local } from "./queue-lanes.ts";
@@ -50,12 +51,23 @@ async function newestBelow(
 const failedPrefix = (queue: string, id: string): string =>
   recordKeyOf(failedQueue(queue), stemOf(id));
 
+/** A worker of the failed jobs changes the state, but not the value. */
+const endRevisionOf = (job: StoredJob): number =>
+  (job.place === "done" ? job.state : job.value).createRevision;
+
+/** The result has no job if the newest job has left nothing, although an earlier one has failed. */
 export async function findNewestJob(access: QueueAccess, id: string): Promise<FoundJob> {
   const plain = await findJob(access, idInKeys(id));
   if (!plain.ok || plain.job?.place === "queue") return plain;
   const own = [recordKeyOf, jobValueKey].map((keyOf) => keyOf(access.queue, stemOf(id)));
   // A retry may move the job back between two reads, so the queue is read twice.
-  return (await newestBelow(access, [...own, failedPrefix(access.queue, id), ...own])) ?? plain;
+  const newest = await newestBelow(access, [...own, failedPrefix(access.queue, id), ...own]);
+  if (!newest?.ok || newest.job === null || newest.job.place === "queue") return newest ?? plain;
+  const stateBytes = newest.job.state.value;
+  const hasSuccessor =
+    hasMark({ state: jobStateIn(stateBytes), stateBytes }) ||
+    (plain.job !== null && endRevisionOf(plain.job) > endRevisionOf(newest.job));
+  return hasSuccessor ? plain : newest;
 }
 
 /** Whether several jobs with the id wait or run. `newest` is the id in the keys of the job that `findNewestJob` has just found. */

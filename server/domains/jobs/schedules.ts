@@ -34,10 +34,11 @@ import {
   type JobState,
 } from "../../state/commands/job-rows.ts";
 import { valueBytesMax, type Row } from "../../state/commands/row.ts";
-import type {
-  TransactionCommand,
-  TransactionCondition,
-  TransactionOperation,
+import {
+  transactionOf,
+  type TransactionCommand,
+  type TransactionCondition,
+  type TransactionOperation,
 } from "../../state/commands/transaction.ts";
 import {
   progressIn,
@@ -45,6 +46,7 @@ import {
   type ScheduleProgress,
 } from "../../state/jobs/dormant-schedules.ts";
 import { hasBegun, jobStateIn } from "../../state/jobs/job-state.ts";
+import { idInKeys } from "../../state/jobs/reused-ids.ts";
 import { notApplied, type Failure, type Result } from "../../store/failure.ts";
 import { countField } from "../../store/field.ts";
 import { clocksOf } from "../../store/job-surroundings.ts";
@@ -52,7 +54,6 @@ import type { JobWrite, NewJob } from "../../store/jobs.ts";
 import {
   firstStateOf,
   firstTokenOf,
-  idInKeys,
   jobIdsOf,
   putJobInOrder,
 } from "../../api/operations/new-jobs.ts";
@@ -285,6 +286,28 @@ export async function changeSchedule(
     if (done.succeeded) return { ok: true, existed, isAhead, nextMs, revision: done.revision };
   }
   return contended;
+}
+
+/**
+ * The part of a retry that makes the failed job `id` the last occurrence of its schedule, so that the next occurrence waits for it.
+ * It is `"busy"` while another occurrence is in the queue, and null if occurrences may overlap.
+ */
+export async function asLastOccurrence(
+  access: QueueAccess,
+  name: string,
+  id: string,
+): Promise<Result<{ readonly part: TransactionCommand | "busy" | null }>> {
+  const found = await findSchedule(access, name);
+  if (!found.ok) return found;
+  const { rows, stored } = found;
+  if (rows === null || stored === null || stored.overlap) return { ok: true, part: null };
+  const last = await lastOccurrence(access, stored);
+  if (!last.ok) return last;
+  if (last.state !== null) return { ok: true, part: "busy" };
+  const { key, value: before, contentType } = rows.state;
+  const value = stateBytesOf({ ...stored, lastId: id }, progressIn(before).heldMs);
+  const put = { op: "put", key, value, contentType } as const;
+  return { ok: true, part: transactionOf([isUnchanged(key, rows.state)], put) };
 }
 
 /** `rows` and `stored` are null if the schedule does not exist. */

@@ -49,7 +49,7 @@ import { nothing, reply } from "../../store/format/reply-forms.ts";
 import { renderKey } from "../../store/format/terminal-text.ts";
 import { clocksOf } from "../../store/job-surroundings.ts";
 import { lostJob, unknownJob } from "../../store/jobs.ts";
-import { hashedId, idInKeys } from "../../api/operations/new-jobs.ts";
+import { hashedId, idInKeys } from "../../state/jobs/reused-ids.ts";
 import { ofQueue } from "./fields.ts";
 import { contentProperties } from "./job-info.ts";
 import { contentText, dateText } from "./job-text.ts";

@@ -9,6 +9,7 @@
  *      group, that job runs in this place.
  *   4. A job is *outdated* once a newer job of its id has begun, and never runs again. A failed job gets a mark, so that it stays
  *      for operators until a retry deletes it. A job in the queue is deleted: only 2.0.0 and imports leave one there.
+ *      A failed job with `idUntil: "ended"` gets the mark too. It only tells a read of the id that the job is not the newest one.
  *
  * A group of one would order the jobs too, but a group allows neither a delay nor a priority.
  */
@@ -101,7 +102,7 @@ export function defer(jobs: Jobs, job: Job, moment: WallMoment): boolean {
 const firstToRun = (all: readonly Job[]): Job | undefined =>
   all.findLast(({ state }) => hasBegun(state)) ?? all.at(-1);
 
-const hasMark = ({ state, stateBytes }: Job): boolean =>
+export const hasMark = ({ state, stateBytes }: Pick<Job, "state" | "stateBytes">): boolean =>
   state.failure !== undefined && fieldsOf(decodeJson(stateBytes))["isOutdated"] === true;
 
 /** Rule 4. Whether a retry must not move this failed job back to `queue`. Jobs that 2.0.0 has outdated have no mark. */
@@ -196,7 +197,7 @@ function noteIfBegun(changed: ChangedId, { id, state }: Job): void {
 
 /** Returns false if the job has the mark already. */
 function mark(jobs: Jobs, job: Job | null, revision: Index): boolean {
-  if (job === null || !isDebounced(job)) return true;
+  if (job?.state.id === undefined) return true;
   if (hasMark(job)) return false;
   jobs.change(job, jobAt(job, { ...job, state: { ...job.state, isOutdated: true } }, revision));
   return true;

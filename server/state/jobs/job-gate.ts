@@ -51,7 +51,7 @@ function limitIn(row: Row | null): RateLimit | null {
 /** The highest limit on taken jobs. An exchange reads one small row for each taken job. */
 export const concurrencyMax = 10_000;
 
-function concurrencyIn(row: Row | null): number | null {
+export function concurrencyIn(row: Row | null): number | null {
   const { max } = ((row && decodeJson(row.value)) ?? {}) as Record<string, unknown>;
   return isCount(max) && max > 0 && max <= concurrencyMax ? max : null;
 }

@@ -98,7 +98,7 @@ export function runJobOperation(
   const { op } = operation;
   switch (op) {
     case "putJob":
-      return putJob(scope, operation);
+      return putJob(scope, operation, rules);
     case "nextJobs":
       return nextJobs(scope, operation, rules);
     case "finishJob":
@@ -128,6 +128,7 @@ const isIdTaken = (rows: Rows, queue: string, id: string): boolean =>
 function putJob(
   { rows, revision }: JobScope,
   operation: PutJobOperation,
+  rules: RecordRules,
 ): TransactionOperationResult {
   const [{ op, queue, state: stateBytes, placing }, jobs] = [operation, jobsIn(rows)];
   const asked = must(partsOfToken(operation.token), "the codec has checked the token");
@@ -140,6 +141,13 @@ function putJob(
       if (holder !== null && isDebounced(holder) && isReused(asked.id, stateBytes))
         jobs.change(holder, refilledJob(holder, operation, revision));
       return { op, token: tokenOf({ ...asked, id }), isAdded: false };
+    }
+    const state = jobStateIn(stateBytes);
+    const holder = rules.holderOfOtherForm(jobs, { queue, id, state });
+    if (holder !== null) {
+      if (isDebounced(holder) || isDebounced({ id, state }))
+        jobs.change(holder, refilledJob(holder, operation, revision));
+      return { op, token: tokenOf({ ...asked, id: holder.id }), isAdded: false };
     }
     inheritSignals({ rows, revision }, queue, id);
   }

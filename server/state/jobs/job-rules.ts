@@ -6,6 +6,7 @@ import type { Rows } from "../rows/rows.ts";
 import { DebouncedJobs, defer, isOutdated, type DebounceUpkeep } from "./debounced-jobs.ts";
 import { JobKeys, type JobEntry } from "./job-keys.ts";
 import { jobWithToken, runJobOperation, type JobScope } from "./job-moves.ts";
+import { holderOfOtherForm } from "./reused-ids.ts";
 
 /** The rows of an entry that may change jobs. Call `finish` after the last change. */
 export interface JobLayer extends Rows {
@@ -27,6 +28,7 @@ export interface JobRules {
 export interface RecordRules {
   readonly defer: typeof defer;
   readonly isOutdated: typeof isOutdated;
+  readonly holderOfOtherForm: typeof holderOfOtherForm;
   readonly debounceUpkeep: () => DebounceUpkeep;
   /** A failed job keeps the list of its outputs, and a retry opens them again. */
   readonly reopensOutputs: boolean;
@@ -43,6 +45,7 @@ export const jobRulesOfRecords = (rules: RecordRules): JobRules => ({
 export const jobRules: JobRules = jobRulesOfRecords({
   defer,
   isOutdated,
+  holderOfOtherForm,
   debounceUpkeep: () => new DebouncedJobs(),
   reopensOutputs: true,
 });

@@ -10,6 +10,7 @@
  * used again after its job is gone, and in other clusters. So the node adds UNIQUE, which it makes like the id of a plain job.
  */
 
+import { createHash } from "node:crypto";
 import { failedQueue, jobValueKey } from "../commands/job-rows.ts";
 import { prefixRange, type KeyRange } from "../commands/key-range.ts";
 import type { Job } from "./job-record.ts";
@@ -29,6 +30,17 @@ const idForm = /^u[\w-]{25}-\d{12}-[\da-f]{20}[te]$/;
 
 /** `hash` is in base64url. The stem includes its dash. */
 export const stemOfHash = (hash: string): string => `u${hash.slice(0, stemLength - 2)}-`;
+
+/** A text of any length and alphabet as a part of a key and of a token. It begins with `_`, which no plain id does. */
+export const hashedId = (text: string): string =>
+  `_${createHash("sha256").update(text).digest("base64url")}`;
+
+/** The id in the keys of the job that a program calls `id`. */
+export const idInKeys = (id: string): string =>
+  /^[A-Za-z0-9][\w-]{0,63}$/.test(id) ? id : hashedId(`job ${id}`);
+
+/** The start of the ids in the keys of all jobs that have this `id` and `idUntil`. */
+export const stemOf = (id: string): string => stemOfHash(hashedId(`job ${id}`).slice(1));
 
 /** The id in the keys of the first job with this stem. */
 export const firstReusedId = (stem: string, unique: string, until: IdUntil): string =>
@@ -89,8 +101,30 @@ export function idToAdd(
   const [newest] = [...ofRecords, ...ofKeys].flatMap((each) => each ?? []).sort();
   if (newest === undefined) return id;
   const holder = jobs.find(queue, newest);
-  const isHeld = holder !== null && (newest.endsWith("e") || !hasBegun(holder.state));
-  return isHeld ? newest : idAfter(newest, id);
+  return holder !== null && holdsId(holder) ? newest : idAfter(newest, id);
+}
+
+const holdsId = ({ id, state }: Pick<Job, "id" | "state">): boolean =>
+  id.endsWith("e") || !hasBegun(state);
+
+/**
+ * The job in the queue that holds the program's id of a new job, if only one of the two has `idUntil`. That `idUntil` counts for
+ * both, so a deployment that adds or removes the option neither doubles nor drops work.
+ */
+export function holderOfOtherForm(
+  jobs: JobReader,
+  { queue, id, state }: Pick<Job, "queue" | "id" | "state">,
+): Job | null {
+  if (state.id !== undefined && idForm.test(id)) {
+    const plain = jobs.find(queue, idInKeys(state.id));
+    // kv has made the id of a child or an occurrence, and relies on its value.
+    if (plain === null || (plain.state.parent ?? plain.state.schedule) !== undefined) return null;
+    return holdsId({ id, state: plain.state }) ? plain : null;
+  }
+  if (state.schedule !== undefined) return null;
+  const [newest] = jobs.idsWith(queue, stemOf(state.id ?? id));
+  const holder = newest === undefined ? null : jobs.find(queue, newest);
+  return holder?.state.id !== undefined && holdsId(holder) ? holder : null;
 }
 
 export function firstIdIn(rows: RowReader, range: KeyRange): string | null {

@@ -76,7 +76,7 @@ import {
   tokensIn,
   withoutLeaseLane,
 } from "../jobs/job-view.ts";
-import { rangesOfStem, reusedIdIn } from "../jobs/reused-ids.ts";
+import { idInKeys, isReused, rangesOfStem, reusedIdIn, stemOf } from "../jobs/reused-ids.ts";
 import { pageKey, pagesMax, rangeOfPages } from "../jobs/step-pages.ts";
 import { stepsCountKey } from "../jobs/step-upkeep.ts";
 import { leasesPrefix } from "../jobs/taken-jobs.ts";
@@ -221,7 +221,7 @@ class JobStages {
 
   // ------------------------------------------------------------------ operations
 
-  *#add({ queue, token, value, placing }: PutJobOperation): Stages {
+  *#add({ queue, token, state, value, placing }: PutJobOperation): Stages {
     const { id = "", lane = "", dueMs = 0 } = partsOfToken(token) ?? {};
     const needs: PlainNeed[] = [keyNeed(recordKeyOf(queue, id), grownRow)];
     const content = { valueBytes: value.byteLength };
@@ -230,11 +230,22 @@ class JobStages {
     if (placing?.hasNewId !== true)
       needs.push(...needsOfId(queue, id), keyNeed(jobDoneKey(queue, id), "keys"));
     yield needs;
-    if (placing?.hasNewId !== true) yield* this.#siblings({ queue, id });
+    if (placing?.hasNewId !== true)
+      yield* together([this.#siblings({ queue, id }), this.#otherForm({ queue, id }, state)]);
     const placedMs =
       placing === undefined || isWallLane(lane) ? dueMs : this.#timeMs + placing.delayMs;
     const place = this.#place(queue, jobToken(placedMs, id, lane));
     yield* isInJobGroupLane(lane) ? together([place, this.#release(queue, lane, 1)]) : place;
+  }
+
+  /** Follows `holderOfOtherForm`. An add may replace the value of that job. */
+  *#otherForm({ queue, id }: NamedJob, state: Uint8Array): Stages {
+    const own = jobStateIn(state).id ?? id;
+    if (isReused(id, state)) return void (yield* this.#find({ queue, id: idInKeys(own) }, "read"));
+    const range = prefixRange(recordKeyOf(queue, stemOf(own)));
+    yield [rangeNeed(range, 1, "read")];
+    for (const key of firstKeysIn(this.#rows, range, 1))
+      yield* this.#siblings({ queue, id: reusedIdIn(key) ?? "" });
   }
 
   *#take({ queue, take, leaseMs, wallMs = -1 }: NextJobsOperation): Stages {

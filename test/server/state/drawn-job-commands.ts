@@ -54,6 +54,8 @@ export class DrawnCommands {
   hasMoves = false;
   /** Whether jobs may be debounced. The rules of a hold neither replace the value of such a job nor defer it. */
   hasDebounces = false;
+  /** One id may come with and without `idUntil`. */
+  hasMixedIds = true;
   /** Whether every new job is debounced, and no program deletes or rewrites jobs. So the jobs of an id meet often. */
   hasOnlyDebounces = false;
   readonly #random: SeededRandom;
@@ -142,7 +144,8 @@ export class DrawnCommands {
     const [random, nowMs] = [this.#random, this.#nowMs];
     const options: JobOptions = given ?? {
       ...(id !== "" && { id, ...random.pick([{}, {}, { keepIdMs: 40 }]) }),
-      ...(id !== "" && random.below(5) === 0 && { idUntil: "ended" }),
+      ...(id !== "" &&
+        random.below(5) === 0 && { id: this.hasMixedIds ? id : `e${id}`, idUntil: "ended" }),
       // Few ids, so that their jobs meet.
       ...(id !== "" &&
         this.hasDebounces &&

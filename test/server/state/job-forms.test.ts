@@ -132,8 +132,8 @@ class Comparison {
     this.#rules = rules;
     this.#random = new SeededRandom(seed);
     this.#commands = new DrawnCommands(this.#random);
-    // A hold has other rules for debounced jobs. So in these runs `#records` begins under the hold too, and then migrates at once.
-    this.#commands.hasDebounces = seed > seedCount / 2;
+    // A hold has other rules for debounced jobs and mixed ids. So in these runs `#records` begins under the hold too, and then migrates at once.
+    this.#commands.hasDebounces = this.#commands.hasMixedIds = seed > seedCount / 2;
     if (this.#commands.hasDebounces) this.#records.features = keyedFeatures;
   }
 

@@ -98,6 +98,71 @@ test("the last occurrence holds its schedule again if it is retried after its fa
   assert.equal([secondOf(await scene.take("q")), await scene.take("q")], [1, null]);
 });
 
+/** A scene at its fourth second, in which the occurrences 1 and 2 have failed. */
+async function failedTwice(body: object): Promise<{ scene: JobScene; id: string }> {
+  const { scene, token, id } = await running({ catchUp: true, ...body });
+  await scene.ok("POST", `q/${token}/back`, { retry: false });
+  scene.store.timeMs++;
+  await scene.ok("POST", `q/${String((await scene.take("q"))?.["token"])}/back`, { retry: false });
+  return { scene, id };
+}
+
+test("without overlap, a retry is rejected while a later occurrence is in the queue", async () => {
+  const { scene, id } = await failedTwice({ overlap: false });
+  const later = await scene.take("q");
+  for (const body of [{ id }, {}]) {
+    const { status, json } = await scene.ask("POST", "q/retry", body);
+    assert.equal([status, json["outcome"]], [409, "not_applied"]);
+    assert.match(String(json["detail"]), 'the schedule "s"');
+  }
+  await scene.ok("DELETE", `q/${String(later?.["token"])}`);
+  assert.is((await scene.ok("POST", "q/retry", { id }))["retried"], 1);
+  const retried = await scene.take("q");
+  assert.equal([secondOf(retried), await scene.take("q")], [1, null]);
+  await scene.ok("DELETE", `q/${String(retried?.["token"])}`);
+  assert.is(secondOf(await scene.take("q")), 4);
+});
+
+test("without overlap, a retry of all jobs moves one occurrence and all other jobs", async () => {
+  const { scene } = await failedTwice({ overlap: false });
+  await scene.add("q", "other", { priority: 1, id: "other" });
+  await scene.ok("PUT", "q/schedule?name=s", { every: "1s", value: "s", overlap: false });
+  const [other, third] = [await scene.take("q"), await scene.take("q")];
+  await scene.ok("POST", `q/${String(other?.["token"])}/back`, { retry: false });
+  await scene.ok("DELETE", `q/${String(third?.["token"])}`);
+  const once = { "idempotency-key": "first page" };
+  for (const _ of ["first try", "repeat"]) {
+    const { retried, more } = await scene.ok("POST", "q/retry", {}, once);
+    assert.equal([retried, more], [2, true]);
+  }
+  assert.is((await scene.ask("POST", "q/retry", {})).status, 409);
+  assert.equal(await scene.count("q%2Ffailed"), [1, 0]);
+});
+
+test("a retry is rejected if the schedule adds an occurrence after the lookup", async () => {
+  const { scene, id } = await failedTwice({ overlap: false });
+  const transact = scene.store.transact.bind(scene.store);
+  scene.store.transact = async (command, options) => {
+    if (command.then.some(({ op }) => op === "moveJob")) assert.ok(await scene.take("q"));
+    return transact(command, options);
+  };
+  assert.is((await scene.ask("POST", "q/retry", { id })).status, 409);
+});
+
+test("all occurrences are retried with overlap, a concurrency of 1, or no schedule", async () => {
+  const changes: ((scene: JobScene) => Promise<unknown>)[] = [
+    (scene) => declare(scene),
+    (scene) => scene.ok("PUT", "q/concurrency", { max: 1 }),
+    (scene) => scene.ok("DELETE", "q/schedule?name=s"),
+  ];
+  for (const change of changes) {
+    const { scene } = await failedTwice({ overlap: false });
+    await scene.take("q");
+    await change(scene);
+    assert.is((await scene.ok("POST", "q/retry", {}))["retried"], 2);
+  }
+});
+
 test("an occurrence whose id is taken does not hold its schedule", async () => {
   const scene = new JobScene();
   await declare(scene, { overlap: false, catchUp: true });
