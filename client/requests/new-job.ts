@@ -20,7 +20,7 @@ export interface AddOptions {
   readonly id?: JobId;
   /**
    * Frees the id earlier. With `taken`, the id is free once a worker has the job, so an add during the run adds one more job.
-   * With `ended`, it is free once the job has finished or failed. Use it in all adds of the id, and without `keepId`.
+   * With `ended`, it is free once the job has finished or failed. It allows no `keepId`.
    */
   readonly idUntil?: "taken" | "ended";
   /** A whole number from -100 to 100. Of the jobs that are due, those with a higher priority are taken first. Default: 0. */
