@@ -247,6 +247,21 @@ story("a write that has entered the query of an index is not repeated", async ({
   assert.equal(await tasks.keys().toArray(), ["1", "2"]);
 });
 
+story("the handlers of a worker that a function has started are no part of it", async (lab) => {
+  const [n, jobs] = [numbersOf(lab.kv), lab.kv.jobs("lazy")];
+  await jobs.add("", { retry: [] });
+  const written = Promise.withResolvers<unknown>();
+  let worker: ReturnType<typeof startWorker> | undefined;
+  await lab.kv.transact(async (tx) => {
+    const a = await tx.get(n, "a");
+    worker ??= startWorker(jobs, () => n.put("a", 5).then(written.resolve, written.reject));
+    await written.promise;
+    tx.put(n, "b", a ?? 0);
+  });
+  await worker?.stop();
+  assert.is(await valueAt(lab.kv, "b"), 5);
+});
+
 story("a repeated run reads what it has written before that read", async ({ kv }) => {
   const n = numbersOf(kv);
   let runs = 0;
