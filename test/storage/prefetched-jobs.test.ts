@@ -79,7 +79,7 @@ function takenIn([result]: ReturnType<typeof run>): readonly string[] {
 function storedQueue(layout: Layout, optionsOf: OptionsOf): StoredQueue {
   let stored: StoredQueue | null = null;
   withScene((scene) => {
-    scene.bringIntoForce(layout === "records" ? [...earlier, "job-records"] : earlier);
+    scene.bringIntoForce(layout === "records" ? [...earlier, "job-records", "release-3"] : earlier);
     for (let nth = 0; nth < jobCount; nth += 100) {
       const adds = Array.from({ length: 100 }, (_, at) => add(nth + at, optionsOf(nth + at)));
       run(scene, adds, nth / 100);
