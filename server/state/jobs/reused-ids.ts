@@ -28,8 +28,11 @@ const numberEnd = stemLength + numberDigits;
 const idLength = 61;
 const idForm = /^u[\w-]{25}-\d{12}-[\da-f]{20}[te]$/;
 
+/** Each id of a job with `idUntil` begins with it. */
+export const stemStart = "u";
+
 /** `hash` is in base64url. The stem includes its dash. */
-export const stemOfHash = (hash: string): string => `u${hash.slice(0, stemLength - 2)}-`;
+export const stemOfHash = (hash: string): string => `${stemStart}${hash.slice(0, stemLength - 2)}-`;
 
 /** A text of any length and alphabet as a part of a key and of a token. It begins with `_`, which no plain id does. */
 export const hashedId = (text: string): string =>
@@ -122,6 +125,9 @@ export function holderOfOtherForm(
     return holdsId({ id, state: plain.state }) ? plain : null;
   }
   if (state.schedule !== undefined) return null;
+  // Most queues have no such job. The table remembers that empty range, so their adds need no hash and no query.
+  const [any] = jobs.idsWith(queue, stemStart);
+  if (any === undefined) return null;
   const [newest] = jobs.idsWith(queue, stemOf(state.id ?? id));
   const holder = newest === undefined ? null : jobs.find(queue, newest);
   return holder?.state.id !== undefined && holdsId(holder) ? holder : null;

@@ -76,7 +76,14 @@ import {
   tokensIn,
   withoutLeaseLane,
 } from "../jobs/job-view.ts";
-import { idInKeys, isReused, rangesOfStem, reusedIdIn, stemOf } from "../jobs/reused-ids.ts";
+import {
+  idInKeys,
+  isReused,
+  rangesOfStem,
+  reusedIdIn,
+  stemOf,
+  stemStart,
+} from "../jobs/reused-ids.ts";
 import { pageKey, pagesMax, rangeOfPages } from "../jobs/step-pages.ts";
 import { stepsCountKey } from "../jobs/step-upkeep.ts";
 import { leasesPrefix } from "../jobs/taken-jobs.ts";
@@ -243,7 +250,8 @@ class JobStages {
     const own = jobStateIn(state).id ?? id;
     if (isReused(id, state)) return void (yield* this.#find({ queue, id: idInKeys(own) }, "read"));
     const range = prefixRange(recordKeyOf(queue, stemOf(own)));
-    yield [rangeNeed(range, 1, "read")];
+    const ofAll = prefixRange(recordKeyOf(queue, stemStart));
+    yield [rangeNeed(ofAll, 1, "read"), rangeNeed(range, 1, "read")];
     for (const key of firstKeysIn(this.#rows, range, 1))
       yield* this.#siblings({ queue, id: reusedIdIn(key) ?? "" });
   }
