@@ -12,8 +12,6 @@ type Keyspace = (typeof sample.keyspaces)[keyof typeof sample.keyspaces];
 interface Moment {
   /** Whether the data has the rows that were written after the backup. */
   readonly hasLater: boolean;
-  /** Whether a member that has not started yet keeps the jobs from migrating. */
-  readonly hasJobKeys?: boolean;
 }
 
 const queuePath = ({ queue }: Keyspace): string => `/v1/jobs/${encodeURIComponent(queue)}`;
@@ -25,12 +23,10 @@ const rowRead = (key: string, fields: object): StoredRequest => ({
   has: { rows: [{ key, ...fields }] },
 });
 
-function keyReads({ keys, lease }: Keyspace, { hasLater, hasJobKeys }: Moment): StoredRequest[] {
+function keyReads({ keys, lease }: Keyspace, { hasLater }: Moment): StoredRequest[] {
   // A job that has migrated is no longer two keys.
-  const migrated = Object.values(sample.jobs).filter(
-    ({ state }) => !hasJobKeys && state !== "finished",
-  );
-  const count = keys - 2 * migrated.length + (hasLater ? Object.keys(sample.laterRows).length : 0);
+  const queued = Object.values(sample.jobs).filter(({ state }) => state !== "finished");
+  const count = keys - 2 * queued.length + (hasLater ? Object.keys(sample.laterRows).length : 0);
   return [
     { what: "the number of keys", path: "/v1/kv?count=true", has: { count }, soon: true },
     ...Object.entries(sample.expiresAt).map(([key, date]) =>

@@ -66,8 +66,7 @@ const samples: readonly Sample[] = [
   {
     release: "b7abc4ed",
     backup: "backup.tar",
-    // Only the directories have the later rows, and their third node starts after the reads.
-    reads: (node, hasLater) => assertSplitReads(node, { hasLater, hasJobKeys: hasLater }),
+    reads: (node, hasLater) => assertSplitReads(node, { hasLater }),
     changes: assertSplitChanges,
   },
   {
