@@ -2,7 +2,8 @@
  * Decides whether a later run gives `job.children` the values for which an earlier run has added the children. It does no I/O.
  *
  * A deployment may add, remove or reorder fields. So two values *match* if they share a field and agree in each shared field.
- * Nested objects follow the same rule. The earlier run stores a *summary* of its values, in the first of these forms that fits:
+ * Nested objects follow the same rule. No value may gain the content that another value has lost, unless that value gains it too.
+ * The earlier run stores a *summary* of its values, in the first of these forms that fits:
  *
  *   `hashes`    a hash of each field. If they are too many, a hash of each field at the top
  *   `encoded`   the stored values, for a codec of the program. It may encrypt, and the hash of a field would reveal a short secret
@@ -83,7 +84,29 @@ function agreement(a: Outline, b: Outline): number {
   return sum;
 }
 
-/** Null if each result belongs to the value at its position. Otherwise it says why not. */
+/** The contents of the fields that `a` has and `b` lacks, and the contents of their parts. The two outlines match. */
+function contentsBeyond(a: Outline, b: Outline | undefined): string[] {
+  const own = b === undefined ? [JSON.stringify(a)] : [];
+  if (typeof a === "string") return own;
+  const inB = (name: string) =>
+    typeof b === "object" && Object.hasOwn(b, name) ? (b as Fields)[name] : undefined;
+  return [...own, ...Object.entries(a).flatMap(([name, each]) => contentsBeyond(each, inB(name)))];
+}
+
+/** Null unless a content has left one value, and has appeared in another one. */
+function moveOf(earlier: readonly Outline[], present: readonly Outline[]): string | null {
+  const gained = present.map((value, at) => new Set(contentsBeyond(value, earlier[at])));
+  const gainers = new Map(gained.flatMap((own, at) => [...own].map((each) => [each, at] as const)));
+  for (const [at, value] of earlier.entries()) {
+    const isMoved = (content: string) => gainers.has(content) && !gained[at]?.has(content);
+    const moved = contentsBeyond(value, present[at]).find(isMoved);
+    if (moved !== undefined)
+      return `the content of a field has moved from the value ${at} to the value ${gainers.get(moved)}`;
+  }
+  return null;
+}
+
+/** Null if each value matches the value at its position, and no other value matches as well. Otherwise it says why not. */
 function differenceOf(earlier: readonly Outline[], present: readonly Outline[]): string | null {
   const fit = (from: number, to: number): number =>
     agreement(earlier[from] as Outline, present[to] as Outline);
@@ -199,29 +222,30 @@ export class ChildValues {
   #differenceFrom(summary: Summary): string | null {
     if ("all" in summary) return summary.all === hashOf(this.#plain()) ? null : "a value differs";
     const depth = "depth" in summary ? summary.depth : depthMax;
-    const values = this.#withDefaults(
-      (name) => "defaults" in summary && !summary.defaults.includes(name),
-    );
-    const present = values.map((value) => outlineOf(value, depth));
-    if ("hashes" in summary) {
-      const { shapes, shapeAt, hashes } = summary;
-      let end = 0;
-      const filled = (part: unknown): Outline => {
-        if (part === 0) return hashes.slice(end, (end += hashUnits));
-        if (Array.isArray(part)) return part.map(filled);
-        const fields = Object.entries(part as object);
-        return Object.fromEntries(fields.map(([name, each]) => [name, filled(each)]));
-      };
-      const outlines = shapes.map((shape) => parseJsonText(shape));
-      return differenceOf(
-        shapeAt.map((at) => filled(outlines[at])),
-        present,
-      );
+    const outlinesWith = (isWanted: (name: string) => boolean): Outline[] =>
+      this.#withDefaults(isWanted).map((value) => outlineOf(value, depth));
+    const earlier = this.#outlinesIn(summary);
+    const isNewDefault = (name: string) =>
+      "defaults" in summary && !summary.defaults.includes(name);
+    // A default that the schema still adds is not lost.
+    const complete = outlinesWith(() => true);
+    return differenceOf(earlier, outlinesWith(isNewDefault)) ?? moveOf(earlier, complete);
+  }
+
+  #outlinesIn(summary: Exclude<Summary, { readonly all: string }>): Outline[] {
+    if ("encoded" in summary) {
+      const texts = summary.encoded.map((each) => jsonOf(this.#codecs.decodedValue(each)) ?? "");
+      return texts.map((json) => outlineOf(parseJson(json), depthMax));
     }
-    const earlier = summary.encoded.map((each) => jsonOf(this.#codecs.decodedValue(each)) ?? "");
-    return differenceOf(
-      earlier.map((json) => outlineOf(parseJson(json), depth)),
-      present,
-    );
+    const { shapes, shapeAt, hashes } = summary;
+    let end = 0;
+    const filled = (part: unknown): Outline => {
+      if (part === 0) return hashes.slice(end, (end += hashUnits));
+      if (Array.isArray(part)) return part.map(filled);
+      const fields = Object.entries(part as object);
+      return Object.fromEntries(fields.map(([name, each]) => [name, filled(each)]));
+    };
+    const outlines = shapes.map((shape) => parseJsonText(shape));
+    return shapeAt.map((at) => filled(outlines[at]));
   }
 }

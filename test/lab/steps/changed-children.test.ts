@@ -51,6 +51,22 @@ const matching: Record<string, readonly [Version, Version]> = {
   "a removed field": [[withField], [plain]],
   "a field that only one value loses": [[withField], [[plain[0], withField[1]]]],
   "another order of the fields": [[plain], [two((id) => ({ kind: "mail", id }))]],
+  "a new name of a field": [
+    [two((id) => ({ id, name: `n${id}` }))],
+    [two((id) => ({ id, title: `n${id}` }))],
+  ],
+  "a new name of a field with one content": [
+    [two((id) => ({ id, name: "n" }))],
+    [two((id) => ({ id, title: "n" }))],
+  ],
+  "a field in place of another one": [[withField], [two((id) => ({ id, cc: id }))]],
+  "a new field with the content of a default": [
+    [plain, withDefault(v.optional(v.number(), 1))],
+    [
+      two((id) => ({ id, kind: "mail", rank: id })),
+      json(v.looseObject({ added: v.optional(v.number(), 1) })),
+    ],
+  ],
   "new nested fields": [
     [two((id) => ({ user: { id }, lines: [{ id }], options: {} }))],
     [two((id) => ({ user: { id, a: 1 }, lines: [{ id, b: 2 }], options: { c: 3 } }))],
@@ -99,6 +115,18 @@ const differing: Record<string, readonly [Version, Version]> = {
   "a new name of the only field that tells the values apart": [
     [plain],
     [two((id) => ({ orderId: 3 - id, kind: "mail" }))],
+  ],
+  "a swap of two fields": [
+    [two((n) => (n === 1 ? { n, user: "ada" } : { n, team: "ops" }))],
+    [two((n) => (n === 2 ? { n, user: "ada" } : { n, team: "ops" }))],
+  ],
+  "a swap of a renamed field": [
+    [two((rank) => ({ rank, user: `u${rank}` }))],
+    [two((rank) => ({ rank, userId: `u${3 - rank}` }))],
+  ],
+  "a swap of a field that becomes nested": [
+    [two((rank) => ({ to: { rank, user: `u${rank}` } })), salted],
+    [two((rank) => ({ to: { rank }, user: { id: `u${3 - rank}` } })), salted],
   ],
   "a swap of a value and its part": [[[plain[0], withField[0]]], [[withField[0], plain[0]]]],
   "another order and an encrypting codec": [
