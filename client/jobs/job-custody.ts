@@ -83,6 +83,8 @@ export class JobCustody {
   finishWithoutResult: { readonly response: unknown } | null = null;
   /** The error of the last `finish` whose result could not be stored. */
   rejectedResult: KvError | null = null;
+  /** Set if a `commit` has finished the job without its result, which could not be stored. */
+  lostResult: KvError | null = null;
   /** Set if a handler has the job, and may return its result after the finish. */
   lateResult: LateResult | null = null;
   /** Null until the program reports progress. */

@@ -170,6 +170,11 @@ export class JobRun implements HandlerRun {
 
   async #run(place: JobPlace): Promise<void> {
     await this.#attempt(place);
+    const { lostResult } = this.#custody;
+    if (lostResult !== null) {
+      this.spans?.fail(lostResult);
+      this.report(lostResult);
+    }
     void this.steps?.release();
     const deferred = this.#deferred ?? [];
     this.#deferred = null;

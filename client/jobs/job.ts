@@ -14,7 +14,7 @@ import { checkOptions } from "../requests/option-checks.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { pauseJson } from "../requests/request-parts.ts";
 import { strictTextOf, textOf } from "../values/bytes.ts";
-import { badArgument, decoded } from "../values/error.ts";
+import { badArgument, decoded, type KvError } from "../values/error.ts";
 import type { Duration } from "../values/time.ts";
 import { reasonOf } from "./failure-reason.ts";
 import { isOfResult, type JobCodecs } from "./job-codecs.ts";
@@ -44,23 +44,30 @@ interface CommitTerms {
   readonly codecs: JobCodecs;
   readonly result: unknown;
   readonly signal?: AbortSignal | undefined;
+  /** With it, the job of a handler finishes without a result that cannot be encoded. */
+  readonly onLostResult?: (error: KvError) => void;
 }
 
 /** The call that finishes a job in a transaction. Throws if the result cannot be encoded. */
 export function committing<Done extends CommitVerdict>(
   { port, held, lateResult }: JobCustody,
   transaction: PreparableCommit<Done>,
-  { codecs, result, signal }: CommitTerms,
+  { codecs, result, signal, onLostResult }: CommitTerms,
 ): TokenCall<Done> {
   const send = transaction[prepareCommit]();
   const isKept = result !== undefined && held.wantsResult === true;
   const queue = queueOfPath(held.path);
   const late = result === undefined ? lateResult : null;
-  const finish = {
-    op: "finishJob",
-    queue,
-    ...(isKept ? codecs.resultJson(result) : late?.placeholder),
+  const resultJson = (): object => {
+    try {
+      return codecs.resultJson(result);
+    } catch (error) {
+      if (!onLostResult || lateResult === null || !isOfResult(error)) throw error;
+      onLostResult(error);
+      return lateResult.lost;
+    }
   };
+  const finish = { op: "finishJob", queue, ...(isKept ? resultJson() : late?.placeholder) };
   const explain = (error: unknown) =>
     explainLoss(error, port.keyspace, transaction[keyspaceOfCommit]);
   return (token) => {
@@ -227,16 +234,16 @@ export class Job<T = Uint8Array, R = unknown> {
     transaction: PreparableCommit<Done>,
     { result, signal }: Omit<CommitTerms, "codecs">,
   ): Promise<Done> {
-    return this.#custody.tryToEnd(
-      committing(this.#custody, transaction, { codecs: this.#codecs, result, signal }),
-      (done) => {
-        const { succeeded } = done;
-        this.#custody.commits.onResponse(done);
-        if (succeeded && result === undefined)
-          this.#custody.finishWithoutResult = { response: done };
-        return succeeded;
-      },
-    );
+    let lostResult: KvError | null = null;
+    const onLostResult = (error: KvError): void => void (lostResult = error);
+    const terms = { codecs: this.#codecs, result, signal, onLostResult };
+    return this.#custody.tryToEnd(committing(this.#custody, transaction, terms), (done) => {
+      const { succeeded } = done;
+      this.#custody.commits.onResponse(done);
+      if (succeeded) this.#custody.lostResult = lostResult;
+      if (succeeded && result === undefined) this.#custody.finishWithoutResult = { response: done };
+      return succeeded;
+    });
   }
 
   /** Gives the job to another taker after `delay`. After its last attempt, the job fails. */

@@ -41,11 +41,16 @@ export class LateResult {
     return { result: this.#held.token, contentType: pendingType(this.#held.ttlMs) };
   }
 
-  /** The call that finishes the job with a placeholder that has run out. So no reader takes the missing result for `undefined`. */
+  /** A placeholder that has run out. So no reader takes the missing result for `undefined`. */
+  get lost(): object {
+    return { ...this.placeholder, contentType: pendingType(0) };
+  }
+
+  /** The call that finishes the job with a lost result. */
   finishingAsLost(): TokenCall {
     const send = this.#port.txn()[prepareCommit]();
-    const finish = { op: "finishJob", queue: queueOfPath(this.#held.path), ...this.placeholder };
-    return (token) => send({}, { ...finish, contentType: pendingType(0), token });
+    const finish = { op: "finishJob", queue: queueOfPath(this.#held.path), ...this.lost };
+    return (token) => send({}, { ...finish, token });
   }
 
   /** Follows a request that has the placeholder. */

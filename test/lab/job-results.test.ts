@@ -55,6 +55,27 @@ story("a job whose result cannot be stored runs once, and finishes without it", 
   }
 });
 
+story("a commit whose result cannot be stored writes once, and finishes its job", async (lab) => {
+  const jobs = lab.kv.jobs("sum");
+  const [result, count] = [new Response(""), { op: "incr", key: "n" } as const];
+  let runs = 0;
+  const worker = startWorker(jobs, (job) => {
+    runs++;
+    return job.text() === "function"
+      ? job.commit((tx) => (tx.do(count), result))
+      : job.commit(lab.kv.txn().do(count), { result });
+  });
+  for (const form of ["function", "transaction"]) {
+    const added = await jobs.add(form, { keepResult: "1m", retry: [10] });
+    const { message } = await rejection(added.result({ wait: "5s" }));
+    assert.match(message, "its worker has not stored it");
+  }
+  await worker.stop();
+  assert.equal([runs, (await lab.kv.get("n"))?.text(), worker.errors.length], [2, "2", 2]);
+  for (const error of worker.errors)
+    assert.match(String(error), "the result of the job cannot be stored: ");
+});
+
 story("a handler that catches the rejection of its result decides about the job", async (lab) => {
   const jobs = lab.kv.jobs("sum");
   const worker = startWorker(jobs, (job) =>
