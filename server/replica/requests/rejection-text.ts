@@ -7,6 +7,7 @@ import { isInexact } from "../../state/commands/field-index.ts";
 import type { Rejection } from "../../state/commands/rejection.ts";
 import { offsetText } from "../../state/commands/stream.ts";
 import type { FailedResult } from "../../state/commands/transaction.ts";
+import { laterSignalBytesMax } from "../../state/jobs/job-signals.ts";
 import { unreachable } from "../../base/assert.ts";
 import { renderTime } from "../../store/format/time-text.ts";
 
@@ -68,7 +69,10 @@ function ownText({ reason, key, numbers: [a, b], violation }: Rejection): Reject
     case "stepStored":
       return { detail: "the job has a record with this name already", field: "name" };
     case "stepsFull": {
-      const detail = `the steps and signals of the job would have more than ${a} bytes; store large values in keys, or continue in a new job`;
+      const detail =
+        Number(a) === laterSignalBytesMax
+          ? `the job has an earlier signal of this name, and ${a} bytes of later signals; send this signal again if the job rejects the earlier ones`
+          : `the steps and signals of the job would have more than ${a} bytes; store large values in keys, or continue in a new job`;
       return { detail, field: "value" };
     }
     case "streamUnknown":

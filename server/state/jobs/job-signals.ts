@@ -12,13 +12,13 @@ import { lineOf, type StepPages } from "./step-pages.ts";
 export const nextPlace = 1_000_000;
 
 /**
- * `first`: the worker has rejected all earlier signals. `kept`: it is stored behind a signal that may count. `full`: it would
- * be first, but does not fit. `dropped`: it never counts.
+ * `first`: the worker has rejected all earlier signals. `kept`: it is stored behind a signal that may count. `full`: it does
+ * not fit among the records. `crowded`: the job keeps no more later signals. `dropped`: it never counts.
  */
-export type SignalFate = "first" | "kept" | "full" | "dropped";
+export type SignalFate = "first" | "kept" | "full" | "crowded" | "dropped";
 
-/** A sender that repeats its signals must not use up the space of the steps. */
-const keptBytesMax = 32 << 10;
+/** A sender that repeats its signals must not use up the space of the steps. The last signal that is kept may exceed it. */
+export const laterSignalBytesMax = 32 << 10;
 
 export function addSignal(
   rows: Rows,
@@ -39,11 +39,10 @@ export function addSignal(
   const open = own.slice(rejections.length);
   if (open.some((each) => each.problem !== undefined || each.value === value)) return "dropped";
   const line = lineOf({ ...signal, at: own.length });
-  const fits = pages.bytes + line.length <= stepsBytesMax;
-  if (open.length === 0 && !fits) return "full";
+  if (pages.bytes + line.length > stepsBytesMax) return "full";
   const later = records.filter(({ kind, at }) => kind === "signal" && at > 0);
-  const laterBytes = later.reduce((sum, each) => sum + lineOf(each).length, line.length);
-  if (open.length > 0 && (!fits || laterBytes > keptBytesMax)) return "dropped";
+  const laterBytes = later.reduce((sum, each) => sum + lineOf(each).length, 0);
+  if (open.length > 0 && laterBytes >= laterSignalBytesMax) return "crowded";
   pages.append(rows, line, revision);
   return open.length === 0 ? "first" : "kept";
 }

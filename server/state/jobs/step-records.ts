@@ -21,7 +21,7 @@ import {
 import type { Row } from "../commands/row.ts";
 import type { AppendStepOperation, TransactionOperationResult } from "../commands/transaction.ts";
 import type { RowReader, Rows } from "../rows/rows.ts";
-import { addSignal, nextPlace } from "./job-signals.ts";
+import { addSignal, laterSignalBytesMax, nextPlace } from "./job-signals.ts";
 import { jobStateIn, steppedState, untracedStateIn } from "./job-state.ts";
 import {
   appendLine,
@@ -55,6 +55,7 @@ export function appendStep(
   if (signal?.kind === "signal" && signal.at === nextPlace) {
     const fate = addSignal(rows, { pages: new StepPages(rows, queue, id), signal }, revision);
     if (fate === "full") return rejected("stepsFull", null, stepsBytesMax);
+    if (fate === "crowded") return rejected("stepsFull", null, laterSignalBytesMax);
     // A result of the kind `revision` says that the signal is kept.
     return fate === "kept"
       ? { op: "revision", revision }

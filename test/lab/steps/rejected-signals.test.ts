@@ -61,11 +61,21 @@ story("of the signals before the wait, the first correct one counts", async (lab
   assert.equal([await end(), errors.length], ["ada", 2]);
 });
 
+story("a large correct signal follows a wrong one that no worker has seen", async (lab) => {
+  const { jobs, deploy, end } = await deployment(lab, []);
+  const by = "x".repeat(200_000);
+  for (const value of [{ by: 7 }, { by }]) await jobs.signal("j", "approval", value);
+  await deploy(approve);
+  assert.ok((await end()) === by);
+});
+
 story("without a schema, only the first signal counts, however many follow", async (lab) => {
   const { jobs, deploy, end } = await deployment(lab, []);
-  const verdicts: boolean[] = [];
+  const verdicts: unknown[] = [];
   for (let at = 0; at < 60; at++)
-    verdicts.push(await jobs.signal("j", "go", { at, text: "x".repeat(20_000) }));
+    verdicts.push(await jobs.signal("j", "go", { at, text: "x".repeat(20_000) }).catch(String));
+  assert.equal(verdicts.slice(0, 3), [true, false, false]);
+  for (const verdict of verdicts.slice(3)) assert.match(String(verdict), /32768 bytes of later/);
   await deploy(async (job) => {
     for (const name of "abc") await job.step(name, () => "x".repeat(250_000));
     return (await job.waitFor<{ at: number }>("go", long))?.value.at;

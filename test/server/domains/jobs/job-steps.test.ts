@@ -103,9 +103,11 @@ test("later signals are kept until the wait is over, and one follows a rejection
   const store = (fields: object) =>
     scene.ok("POST", "/v1/txn", { then: [{ ...step, holdMs: 0, ...fields }] });
   const fates = [await send(1), await send(1), await send(2), await send("x".repeat(40_000))];
-  assert.equal(fates, ["first", "dropped", "kept", "dropped"]);
+  assert.equal(fates, ["first", "dropped", "kept", "kept"]);
+  const tooMany = await scene.ask("POST", "q/signal", { id: "j", name: "a", value: 4 });
+  assert.equal([tooMany.status, tooMany.json["outcome"]], [413, "not_applied"]);
   assert.is((await scene.ask("GET", `q/steps?token=${token}&version=2`)).status, 200);
-  for (const at of [0, 1]) await store({ kind: "reject", at });
+  for (const at of [0, 1, 2]) await store({ kind: "reject", at });
   assert.is((await scene.ask("GET", `q/steps?token=${token}&version=2`)).status, 400);
   assert.is(await send("x".repeat(40_000)), "first");
   await store({ kind: "end" });
