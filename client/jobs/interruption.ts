@@ -9,7 +9,8 @@ export type Interruption =
   | { readonly kind: "pause" }
   /** After `error`, the attempt fails. After `fatal`, the job fails. After `lost`, no request can end the job. After `over`, a request has. */
   | { readonly kind: "error" | "fatal" | "lost" | "over"; readonly error: unknown }
-  | { readonly kind: "noSpace"; readonly error: KvError };
+  /** The job is given back with its attempt, and with the reason why it waits. */
+  | { readonly kind: "noSpace" | "otherCode"; readonly error: KvError };
 
 /** Suspends a suspended job again, until the present time `at`. */
 export interface LateCall {

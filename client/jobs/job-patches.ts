@@ -8,25 +8,20 @@
  * After work outside steps, another branch may be about to make the stored call. The run then continues its replay for a while
  * before it decides.
  *
- * A job whose patch is true may meet a worker with the old code, which would do the old work in addition. So before code without
- * the call begins a call or finishes the job, it must make all calls that code with the call has stored, and the other way round.
+ * A job whose patch is true may meet a worker with the old code, which would do the old work in addition. Old code looks like
+ * code from which the question was removed. So code without the call gives the job back, until `job.retirePatch` has run in it.
  */
 
 import { badArgument, KvError } from "../values/error.ts";
 import { pause } from "../values/time.ts";
 import type { StepRecord } from "../wire/step-records.ts";
 import type { JobSteps } from "./job-steps.ts";
-import {
-  callOfPatch,
-  callOfRecord,
-  recordsAhead,
-  turnoverOf,
-  type Progress,
-  type Turnover,
-} from "./patch-history.ts";
+import { callOfRecord, missingPatch, recordsAhead, type Progress } from "./patch-history.ts";
 
 export interface Question {
   readonly name: string;
+  /** Whether the call is `job.retirePatch`, so that the handler has only the new path. */
+  readonly isRetired: boolean;
   /** Whether the handler awaits the answer. */
   readonly isHeard: () => boolean;
   /** Whether it follows directly from the top of the handler or from an end, and not from work outside steps. */
@@ -53,7 +48,12 @@ export interface PatchPort {
 }
 
 const pollMs = 20;
+/** The wait for the call of a patch, if the job has had neither parallel branches nor work outside steps. */
+const promptMs = 100;
 const noProgress: Progress = { made: new Set(), replayed: new Set() };
+
+const textOf = (name: string, isRetired = false): string =>
+  `\`job.${isRetired ? "retirePatch" : "patched"}(${JSON.stringify(name)})\``;
 
 export class JobPatches {
   readonly #steps: JobSteps;
@@ -61,8 +61,8 @@ export class JobPatches {
   readonly #counts = new Map<string, number>();
   /** In the order of asking. */
   readonly #open: OpenQuestion[] = [];
-  /** Null unless the run checks a turnover. */
-  #checking: Promise<void> | null = null;
+  /** The patches for whose calls the run has waited. */
+  readonly #checks = new Map<StepRecord, Promise<void>>();
 
   constructor(steps: JobSteps, port: PatchPort) {
     this.#steps = steps;
@@ -95,9 +95,13 @@ export class JobPatches {
     if (open.state === "storing") return true;
     const stored = this.#steps.history.get({ kind: "patch", name: open.name, at: 0 });
     if (!open.isHeard()) {
-      const detail = `\`job.patched(${JSON.stringify(open.name)})\` returns a promise, which is never false; write \`await\` before it`;
+      const detail = `${textOf(open.name, open.isRetired)} returns a promise${open.isRetired ? "" : ", which is never false"}; write \`await\` before it`;
       void this.#steps.fail(badArgument(detail, "name"));
     } else if (stored === undefined) void this.#decide(open);
+    else if (open.isRetired && stored.value !== "true")
+      void this.#postpone(`${textOf(open.name)}, because it has taken the old path`);
+    else if (open.isRetired && this.#steps.history.patches.get(open.name)?.length === 1)
+      void this.#store(open, { at: 1 });
     else {
       this.#open.splice(this.#open.indexOf(open), 1);
       open.resolve(stored.value === "true");
@@ -107,7 +111,7 @@ export class JobPatches {
   }
 
   async #decide(open: OpenQuestion): Promise<void> {
-    const { name, progress, isPrompt, patienceMs } = open;
+    const { progress, isPrompt, patienceMs } = open;
     const ahead = (open.ahead ??= recordsAhead(this.#steps.history, progress, !isPrompt));
     if (open.state === "asked" && ahead.length > 0 && patienceMs > 0) {
       open.state = "waiting";
@@ -115,57 +119,44 @@ export class JobPatches {
       await this.#untilMade(ahead, patienceMs);
       open.ahead = this.#unmade(ahead);
       open.state = "waited";
-    } else {
-      open.state = "storing";
-      await this.#store({ name, at: 0, value: String(ahead.length === 0) });
-      open.state = "stored";
-    }
-    this.#port.schedule();
+      this.#port.schedule();
+    } else await this.#store(open, { at: 0, value: String(ahead.length === 0) });
   }
 
   /** Null if the call may begin now. It is a call of the handler itself, and has no end. */
   beforeCall(name: string): Promise<void> | null {
-    const { history } = this.#steps;
-    if (this.areOpen) {
-      const answers = Promise.allSettled(this.#open.map(({ promise }) => promise));
-      return answers.then(() => this.beforeCall(name) ?? undefined);
-    }
-    const turnover = turnoverOf(history, this.#port);
-    if (turnover === null) return null;
-    const hasBegun = (record: StepRecord): boolean =>
-      record.name === name && !["begin", "patch", "signal"].includes(record.kind);
-    if (history.all().some(hasBegun)) return null;
-    return this.#checked(turnover).then(() => this.beforeCall(name) ?? undefined);
+    const patch = this.areOpen ? undefined : missingPatch(this.#steps.history, this.#port, name);
+    const waiting = this.areOpen
+      ? Promise.allSettled(this.#open.map(({ promise }) => promise))
+      : patch && this.#checked(patch);
+    return waiting?.then(() => this.beforeCall(name) ?? undefined) ?? null;
   }
 
   /** Null if the job may finish now. */
   beforeEnd(): Promise<void> | null {
-    const turnover = turnoverOf(this.#steps.history, this.#port);
-    return turnover !== null && turnover.foreign.length > 0 ? this.#checked(turnover) : null;
+    const patch = missingPatch(this.#steps.history, this.#port);
+    return patch ? this.#checked(patch).then(() => this.beforeEnd() ?? undefined) : null;
   }
 
-  #checked(turnover: Turnover): Promise<void> {
-    return (this.#checking ??= this.#check(turnover).then(() => void (this.#checking = null)));
+  #checked(patch: StepRecord): Promise<void> {
+    if (!this.#checks.has(patch)) this.#checks.set(patch, this.#check(patch));
+    return this.#checks.get(patch) as Promise<void>;
   }
 
-  async #check({ name, isMade, foreign }: Turnover): Promise<void> {
-    const { history, custody } = this.#steps;
-    const patch = history.get({ kind: "patch", name, at: 0 }) as StepRecord;
-    // A branch that does work outside steps may still make the call of the patch.
-    const isPatchMade = (): boolean => !isMade && this.#port.made.has(callOfPatch(name));
-    await this.#untilMade(isMade ? foreign : [patch, ...foreign], this.#port.holdMs(), isPatchMade);
-    const turnover = turnoverOf(history, this.#port);
-    if (turnover?.name !== name || turnover.isMade !== isMade) return;
-    const [missing] = turnover.foreign;
-    const isLast = custody.attempts.left === 0;
-    // A job that fails keeps the record, so that `retryFailed` accepts this code.
-    if (missing === undefined || isLast)
-      await this.#store({ name, at: turnover.at, value: isMade ? "true" : undefined });
-    if (missing === undefined) return;
-    const code = `code ${isMade ? "without" : "with"} \`job.patched(${JSON.stringify(name)})\``;
-    const detail = `${code} has stored the call ${JSON.stringify(missing.name)}, which this handler has not made; let such code continue the job, or accept this code with \`retryFailed\``;
-    const error = new KvError("conflict", detail);
-    return this.#steps.interrupt({ kind: isLast ? "fatal" : "error", error });
+  /** Resolves when the handler has made the call of the patch. A branch that does work outside steps may still make it. */
+  async #check(patch: StepRecord): Promise<void> {
+    const isPrompt = this.#steps.history.all().every(({ holdMs = 0 }) => holdMs === 0);
+    await this.#untilMade([patch], isPrompt ? promptMs : this.#port.holdMs());
+    if (this.#unmade([patch]).length === 0) return;
+    const { name } = patch;
+    return this.#postpone(
+      `${textOf(name)}, because it has taken the new path; if you have removed that call, put ${textOf(name, true)} in its place; if you have inserted a call directly before it, move that call behind it`,
+    );
+  }
+
+  #postpone(needed: string): Promise<never> {
+    const error = new KvError("conflict", `the job waits for code with ${needed}`);
+    return this.#steps.interrupt({ kind: "otherCode", error });
   }
 
   #unmade(records: readonly StepRecord[]): StepRecord[] {
@@ -173,24 +164,27 @@ export class JobPatches {
   }
 
   /** Resolves when the handler has made the calls of the records, or has had the time for it. */
-  async #untilMade(records: readonly StepRecord[], leastMs: number, isOver = () => false) {
+  async #untilMade(records: readonly StepRecord[], leastMs: number) {
     const { signal } = this.#steps.patience;
     const waitMs = records.reduce((ms, { holdMs = 0 }) => Math.max(ms, holdMs), leastMs);
     const endMs = performance.now() + waitMs;
-    while (this.#unmade(records).length > 0 && !isOver() && performance.now() < endMs) {
+    while (this.#unmade(records).length > 0 && performance.now() < endMs) {
       await pause(pollMs, signal);
       if (signal.aborted || this.#steps.interruption !== null)
         return this.#steps.interrupt({ kind: "pause" });
     }
   }
 
-  async #store(fields: Pick<StepRecord, "name" | "at" | "value">): Promise<void> {
-    const { custody } = this.#steps;
+  async #store(open: OpenQuestion, fields: Pick<StepRecord, "at" | "value">): Promise<void> {
+    open.state = "storing";
     const problem = await this.#steps.put(
-      { kind: "patch", ...fields, holdMs: 0 },
-      custody.port.txn(),
+      { kind: "patch", name: open.name, ...fields, holdMs: open.patienceMs },
+      this.#steps.custody.port.txn(),
     );
-    if (problem === null) return;
+    if (problem === null) {
+      open.state = "stored";
+      return this.#port.schedule();
+    }
     const detail = "`job.patched` needs the feature release-3; upgrade all nodes, and end the hold";
     const error = KvError.is(problem, "bad_request")
       ? new KvError("bad_request", detail, { cause: problem })

@@ -54,6 +54,8 @@ export interface JobRunOptions {
 }
 
 const timedOut = Symbol("timed out");
+/** If no worker has the code that a job needs, the job runs at this interval. */
+const otherCodeDelay = "2s";
 
 export class JobRun implements HandlerRun {
   /** Null until the handler makes a call. */
@@ -246,6 +248,11 @@ export class JobRun implements HandlerRun {
       case "noSpace":
         this.#reportLost(interruption.error, notContinued);
         return this.#storeRejection("a step was rejected", interruption.error, { tried: false });
+      case "otherCode": {
+        this.report(interruption.error);
+        const terms = { tried: false, delay: otherCodeDelay, ...reasonOf(interruption.error) };
+        return this.#endWithAttempt(givingBack(custody, terms), "given back");
+      }
       case "lost":
         this.#reportLost(interruption.error, notContinued);
         return custody.drop();

@@ -1,9 +1,8 @@
 /**
- * Reads from the records of a job whether it has passed the point of a `job.patched`, and whether other code has stored its
- * calls. It does no I/O.
+ * Reads from the records of a job whether it has passed the point of a `job.patched`, and whether it needs code with that call.
+ * It does no I/O.
  *
- * The first `patch` record of a name has the answer. If that is true, a further record notes each change between code with the
- * call (the value `true`) and code without it (no value).
+ * The first `patch` record of a name has the answer. A second record says that `job.retirePatch` has run.
  */
 
 import { shardHash } from "../wire/shard-key.ts";
@@ -52,46 +51,46 @@ export function recordsAhead(
   const last = records.findLastIndex(({ kind, name }) => kind !== "patch" && replayed.has(name));
   const isOpen = ({ kind, name, holdMs }: StepRecord): boolean =>
     kind !== "patch" && kind !== "begin" && holdMs !== undefined && !history.endOf(name);
+  const isHeld = ({ kind, holdMs = 0 }: StepRecord): boolean => kind !== "patch" && holdMs > 0;
   return records.filter(
     (record, at) =>
       !made.has(callOfRecord(record)) &&
-      (at > last || isOpen(record) || (isLate && (record.holdMs ?? 0) > 0)),
+      (at > last || isOpen(record) || (isLate && isHeld(record))),
   );
 }
 
-/** A patch that is true, and whose call only one of two runs makes: this run, and the run that has continued the job last. */
-export interface Turnover {
-  readonly name: string;
-  /** The `at` of its next record. */
-  readonly at: number;
-  /** Whether this run has made the call. */
-  readonly isMade: boolean;
-  /** The records that code of the other kind has stored since the patch, and whose calls this run has not made. */
-  readonly foreign: readonly StepRecord[];
-}
-
-/** Null if this run may begin a new call. */
-export function turnoverOf(
+/**
+ * The record of a patch that is true and not retired, if this run must make its call before it begins the call `next`.
+ * Without `next`, the run is about to finish the job.
+ */
+export function missingPatch(
   history: StepHistory,
   run: { readonly made: ReadonlySet<string>; readonly progress: () => Progress },
-): Turnover | null {
-  for (const [name, own] of history.patches) {
-    if (own[0]?.value !== "true") continue;
-    const isMade = run.made.has(callOfPatch(name));
-    if (isMade === (own.at(-1)?.value === "true")) continue;
+  next?: string,
+): StepRecord | undefined {
+  for (const [name, [patch, retirement]] of history.patches) {
+    if (patch?.value !== "true" || retirement || run.made.has(callOfPatch(name))) continue;
+    const records = history.all().filter(isOfCall);
+    const before = records.slice(0, records.indexOf(patch));
+    if (hasLostCause(history, patch)) continue;
+    if (next === undefined) return patch;
     const ahead = new Set(recordsAhead(history, run.progress()));
-    const foreign: StepRecord[] = [];
-    /** Null before the patch. */
-    let hadCall: boolean | null = null;
-    let isReached = true;
-    for (const record of history.all().filter(isOfCall)) {
-      if (record.kind === "patch") {
-        if (record.name === name) hadCall = record.value === "true";
-      } else if (hadCall === null) isReached &&= isMade || !ahead.has(record);
-      else if (hadCall !== isMade && record.kind !== "begin" && !run.made.has(record.name))
-        foreign.push(record);
-    }
-    if (isReached) return { name, at: own.length, isMade, foreign };
+    // New code may insert a call before a stored one, and the question may follow `next`.
+    const isEarlier = (record: StepRecord): boolean =>
+      record.kind !== "patch" && (ahead.has(record) || record.name === next);
+    if (!before.some(isEarlier)) return patch;
   }
-  return null;
+  return undefined;
+}
+
+/** Whether a step had failed for good before the patch, and has been retried since. The question may be in its `catch`. */
+function hasLostCause(history: StepHistory, patch: StepRecord): boolean {
+  const records = history.all();
+  const at = records.indexOf(patch);
+  const isRetried = (name: string): boolean =>
+    history.endOf(name)?.record.kind !== "try" &&
+    records.slice(at).some((each) => each.kind === "reopen" && each.name === name);
+  return records
+    .slice(0, at)
+    .some(({ kind, name, untilMs }) => kind === "try" && untilMs === undefined && isRetried(name));
 }

@@ -224,8 +224,21 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
    * answer. Call it in the handler, and await it at once: `if (await job.patched("fraud check")) …`.
    */
   patched(name: string): Promise<boolean> {
+    return this.#ask(name, false);
+  }
+
+  /**
+   * Takes the place of `patched` when you remove the old path. A job that has made this call no longer needs code with the patch.
+   * A job that has taken the old path is given back, and waits for code with `patched`. Await it at once.
+   */
+  retirePatch(name: string): Promise<unknown> {
+    return this.#ask(name, true);
+  }
+
+  #ask(name: string, isRetired: boolean): Promise<boolean> {
     return this.#promiseOf(name, (steps, { isAtTop }, isHeard) => {
-      if (this.#runningStep === undefined) return steps.patched({ name, isAtTop, isHeard });
+      if (this.#runningStep === undefined)
+        return steps.patched({ name, isRetired, isAtTop, isHeard });
       const detail = `the patch ${JSON.stringify(name)} is inside a step; call it from the handler`;
       return steps.fail(badArgument(detail, "name"));
     });

@@ -8,12 +8,13 @@ import { startWorker, story, until } from "../job-scene.ts";
 import { relayedClient } from "../relayed-client.ts";
 import { deployment, long } from "./deployment.ts";
 
-type Code = "old" | "patched" | "cleaned";
+type Code = "old" | "patched" | "retired" | "cleaned";
 
 /** An order whose charge is replaced. `ran` gets the names of the charges. */
 const orderOf = (code: Code, ran: string[]) => async (job: ResumableJob) => {
   await job.waitFor("before", long);
-  const isNew = code === "cleaned" || (code === "patched" && (await job.patched("new charge")));
+  if (code === "retired") await job.retirePatch("new charge");
+  const isNew = code === "patched" ? await job.patched("new charge") : code !== "old";
   const name = isNew ? "new charge" : "old charge";
   await job.step(name, () => void ran.push(name));
   await job.waitFor("after", long);
@@ -37,24 +38,108 @@ for (const [codes, wait, isNew] of [
   [["old", "patched"], "after", false],
   [["old", "patched"], "before", true],
   [["patched", "patched"], "after", true],
-  [["patched", "cleaned"], "after", true],
+  [["patched", "retired"], "after", true],
+  [["retired", "patched"], "after", true],
+  [["retired", "cleaned"], "after", true],
+  [["cleaned", "cleaned"], "after", true],
 ] as const)
   story(`a job that waits ${wait} the point goes from ${codes.join(" to ")} code`, async (lab) => {
     const { end, ran, errors } = await order(lab, codes, wait);
     assert.equal([await end(), ran, errors], [isNew, [isNew ? "new charge" : "old charge"], []]);
   });
 
-story("old code does not continue a job that has taken the new path", async (lab) => {
-  const { jobs, deploy, end, ran } = await order(lab, ["patched", "old"], "after");
-  assert.match(String(await end()), /^failed .*code with .*patched.*"new charge"/);
-  await deploy(orderOf("patched", ran));
+type Scene = Awaited<ReturnType<typeof deployment>>;
+
+/** The job stays in its queue for a minute, and workers pause between its runs. */
+async function assertPostponed(lab: Lab, { jobs, errors }: Scene, reason: RegExp): Promise<void> {
+  await lab.sleep("1m");
+  assert.is(await jobs.retryFailed(), 0);
+  assert.match(String((await jobs.get("j"))?.error), reason);
+  assert.match(String(errors.at(-1)), reason);
+  assert.ok(errors.length > 2 && errors.length < 35, `${errors.length} runs`);
+}
+
+const lacksPatch = /code with `job.patched\("new charge"\)`/;
+
+for (const [first, second, third, reason, charge] of [
+  ["patched", "old", "patched", lacksPatch, "new charge"],
+  ["patched", "cleaned", "retired", /retirePatch/, "new charge"],
+  ["old", "retired", "patched", /old path/, "old charge"],
+] as const)
+  story(
+    `a job of ${first} code outlasts ${second} code, until ${third} code comes`,
+    async (lab) => {
+      const scene = await order(lab, [first, second], "after");
+      await assertPostponed(lab, scene, reason);
+      await scene.deploy(orderOf(third, scene.ran));
+      assert.equal([await scene.end(), scene.ran], [charge === "new charge", [charge]]);
+    },
+  );
+
+story("one new worker beside seven old workers charges each job once", async (lab) => {
+  const jobs = lab.kv.jobs("q");
+  const ran: string[] = [];
+  const ids = [..."abcd"];
+  startWorker(jobs, orderOf("patched", ran));
+  for (const id of ids) {
+    await jobs.add("", { id, keepResult: "1h", retry: [] });
+    await jobs.signal(id, "before");
+  }
+  await until(lab, () => ran.length === ids.length);
+  for (let at = 0; at < 7; at++) startWorker(relayedClient(lab).kv.jobs("q"), orderOf("old", ran));
+  await lab.sleep("1s");
+  for (const id of ids) await jobs.signal(id, "after");
+  for (const id of ids) assert.is(await jobs.result(id, { wait: "30m" }), true);
+  assert.equal(ran, Array(ids.length).fill("new charge"));
+});
+
+story("a job that has run with a retired patch no longer needs it", async (lab) => {
+  const { jobs, deploy, waits, end, errors } = await deployment(lab, []);
+  const handlerOf = (ask: (job: ResumableJob) => unknown) => async (job: ResumableJob) => {
+    await ask(job);
+    for (const name of "ab") await job.waitFor(name, long);
+    return "done";
+  };
+  await deploy(handlerOf((job) => job.patched("p")));
+  await waits("a");
+  await deploy(handlerOf((job) => job.retirePatch("p")));
+  await jobs.signal("j", "a");
+  await waits("b");
+  await deploy(handlerOf(() => {}));
+  await jobs.signal("j", "b");
+  assert.equal([await end(), errors], ["done", []]);
+});
+
+story("a retried job needs no patch that it has asked for after a failed step", async (lab) => {
+  const { jobs, deploy, end } = await deployment(lab, []);
+  let isUp = false;
+  await deploy((job) =>
+    job
+      .step("call", () => isUp || Promise.reject(new Error("down")))
+      .catch((error: unknown) => job.patched("p").then(() => Promise.reject(error as Error))),
+  );
+  assert.is(await end(), "failed Error: down");
+  isUp = true;
   await jobs.retryFailed();
-  assert.equal([await end(), ran], [true, ["new charge"]]);
+  assert.is(await end(), true);
+});
+
+story("a branch may take long until it asks again", async (lab) => {
+  const { deploy, end, errors } = await deployment(lab, []);
+  await deploy(async (job) => {
+    const slow = lab.sleep("20s").then(() => job.patched("p"));
+    await job.sleep("nap", "1s");
+    await job.step("beside", () => slow);
+    await job.sleep("replay", "1s");
+    return job.step("last", () => slow);
+  });
+  assert.equal([await end(), errors], [true, []]);
 });
 
 for (const ending of ["return", "commit"])
   story(`old code does not ${ending} after a job has taken the new path`, async (lab) => {
-    const { jobs, deploy, waits, end } = await deployment(lab);
+    const scene = await deployment(lab);
+    const { jobs, deploy, waits } = scene;
     await deploy(orderOf("patched", []));
     await jobs.signal("j", "before");
     await waits("after");
@@ -63,12 +148,13 @@ for (const ending of ["return", "commit"])
       if (ending === "commit") await job.commit((tx) => void tx.do({ op: "incr", key: "old" }));
     });
     await jobs.signal("j", "after");
-    assert.match(String(await end()), /^failed .*code with .*"new charge"/);
+    await assertPostponed(lab, scene, lacksPatch);
     assert.is(await lab.kv.get("old"), undefined);
   });
 
-story("new code does not repeat what old code has done after the patch", async (lab) => {
-  const { jobs, deploy, waits, end } = await deployment(lab);
+story("old code does not pass a patch whose new path has not begun", async (lab) => {
+  const scene = await deployment(lab);
+  const { jobs, deploy, waits, end } = scene;
   const ran: string[] = [];
   const patchedAtTop = async (job: ResumableJob) => {
     await job.patched("new charge");
@@ -78,13 +164,10 @@ story("new code does not repeat what old code has done after the patch", async (
   await waits("before");
   await deploy(orderOf("old", ran));
   await jobs.signal("j", "before");
-  await waits("after");
+  await assertPostponed(lab, scene, lacksPatch);
   await deploy(patchedAtTop);
   await jobs.signal("j", "after");
-  assert.match(String(await end()), /^failed .*code without .*"old charge"/);
-  assert.equal(ran, ["old charge"]);
-  await jobs.retryFailed();
-  assert.is(await end(), true);
+  assert.equal([await end(), ran], [true, ["new charge"]]);
 });
 
 story("other changes of the same deployment change no answer", async (lab) => {
