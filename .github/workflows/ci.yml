@@ -32,6 +32,7 @@ jobs:
           - --deep operations
           - --deep programs
           - --deep simulations
+          - --deep bugs
           - --deep settings
           - --deep variants
           - --deep deployment
