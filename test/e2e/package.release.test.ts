@@ -4,10 +4,11 @@ import { createHash } from "node:crypto";
 import {
   existsSync,
   mkdirSync,
-  readdirSync,
   readFileSync,
+  readdirSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
@@ -44,6 +45,23 @@ scenario("a package that cannot be written leaves the manifest as it is", async 
   assert.match(output, /missing is not a directory; create it first/);
   assert.is(readFileSync(join(source, "package.json"), "utf8"), before);
 });
+
+scenario(
+  "a program with `import` runs in a new project after the commands of the manual",
+  async (scope) => {
+    const directory = scope.temporaryDirectory();
+    await mustRun(scope, directory, ["npm", "init", "-y"]);
+    symlinkSync(join(installed().project, "node_modules"), join(directory, "node_modules"));
+    const program = 'import { connect } from "kv/client";\nconsole.log(typeof connect);\n';
+    writeFileSync(join(directory, "hello.ts"), program);
+    const run = () => finish(scope, directory, ["node", "hello.ts"]);
+    assert.match((await run()).output, "Cannot use import statement");
+    const manual = readFileSync(join(root, "docs/start/install.md"), "utf8");
+    for (const line of manual.match(/^npm pkg set \S+/gm) ?? [])
+      await mustRun(scope, directory, line.split(" "));
+    assert.equal(await run(), { code: 0, output: "function\n" });
+  },
+);
 
 scenario("the archive has no dependency, and is small", async () => {
   const { project } = installed();

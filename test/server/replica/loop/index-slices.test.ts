@@ -241,6 +241,18 @@ for (const [what, sliceMs, hasRequests] of [
   });
 }
 
+test("a slow node stays ready while many groups build", () => {
+  const { time, groups, slices } = slowBuilds(8, 400);
+  const isBuilding = (): boolean => groups.some(({ due }) => due.length > 0);
+  // The first wave of a group has no measurement before it.
+  time.until(() => slices.length > 2 * groups.length, 100_000);
+  for (; isBuilding(); time.run(tickMs))
+    assert.ok(
+      groups.every(({ leading }) => leading.info.isCaughtUp),
+      `${slices.length} slices`,
+    );
+});
+
 test("an idle leader takes a slice in each tick, and then rests again", () => {
   const cluster = new Cluster(3);
   const idleEvents = (): number => {
