@@ -7,7 +7,6 @@
 
 import { KvError, type Client, type RawRequest } from "../../client/client.ts";
 import { denoWriteBytes, failedChecksIn, type DenoWrite } from "../../client/deno/atomic-write.ts";
-import { bytesIn, field, messageOf } from "../../client/deno/message.ts";
 import type { Result } from "../../server/store/failure.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import { answered, failureOf } from "../../node/outbound/answers.ts";
@@ -158,14 +157,6 @@ class DenoImporter {
   }
 }
 
-export async function hasDenoKeys(
-  target: DataTarget,
-  database: string,
-): Promise<Result<{ readonly hasKeys: boolean }>> {
-  const found = await DenoTarget.find(target, database);
-  return found.ok ? answered(async () => ({ hasKeys: await found.target.hasKeys() })) : found;
-}
-
 /** A Deno KV database of the cluster. */
 class DenoTarget {
   readonly kv: Client;
@@ -204,19 +195,6 @@ class DenoTarget {
     const call = this.#call("atomic_write", message);
     const once = idempotencyKey === undefined ? {} : { idempotencyKey };
     return failedChecksIn((await this.kv.request(call, once)).bytes);
-  }
-
-  async hasKeys(): Promise<boolean> {
-    // A `SnapshotRead` of one range, with its start, its end and its limit.
-    const range = messageOf([
-      field(1, Uint8Array.of(0)),
-      field(2, Uint8Array.of(255)),
-      field(3, 1),
-    ]);
-    const { bytes } = await this.kv.request(
-      this.#call("snapshot_read", messageOf([field(1, range)])),
-    );
-    return bytesIn(bytes, 1).some((output) => bytesIn(output, 1).length > 0);
   }
 
   #call(action: string, body: Uint8Array): RawRequest {
