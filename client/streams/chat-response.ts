@@ -1,7 +1,7 @@
 /**
  * Serves a stream to the AI SDK's `useChat`, in its UI message stream protocol: one event for each chunk, and then `[DONE]`.
  *
- * That protocol has no offsets. A page that resumes sends a `GET`, and gets the reply from its beginning, or 204 if there is none.
+ * The SDK's protocol has no offsets. A page that resumes sends a `GET`, and gets the reply from its beginning, or 204 if there is none.
  * The SDK takes the end of a response for the end of the reply, so every failure is sent as an `error` chunk.
  */
 

@@ -179,7 +179,7 @@ export class NodeBackups implements BackupPort {
       return notApplied(
         badRequest(`node ${fromNode} is not a member; see kv member list`, "fromNode"),
       );
-    // The source checks too. This check fails before the source is asked.
+    // The source node checks the request too. This check rejects it without a request to that node.
     const checked = await this.#restorer.check(asked);
     if (!checked.ok) return notApplied(checked);
     const sent = await this.#requests.post(fromNode, restoreTarget, asked);

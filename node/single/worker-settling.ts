@@ -25,7 +25,7 @@ interface SettlingOptions {
   readonly warn: (message: string) => void;
 }
 
-/** What a busy worker was last seen doing. It outlasts a skip, so that a handler that hangs costs only one wait. */
+/** The last observed state of a busy worker. It is kept across skips, so that a handler that hangs costs only one wait. */
 interface Sighting {
   readonly state: string;
   readonly sinceMs: number;

@@ -1,4 +1,4 @@
-/** What a node has accepted can be exported and imported. */
+/** All data that a node has accepted can be exported and imported. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -44,7 +44,7 @@ function operationsOf(command: Command): TransactionOperation[] {
   return command.op === "transaction" ? [...command.then, ...command.otherwise] : [];
 }
 
-/** What a source makes of the bytes of a command. */
+/** Decodes the bytes of a command with the code of one version. */
 function readingOf(source: Source, bytes: Uint8Array) {
   const command = source.commands.decodeCommand(bytes);
   if (command.op === "refused" || command.op === "newer") return command.op;

@@ -189,7 +189,7 @@ export class DebouncedJobs implements DebounceUpkeep {
   }
 }
 
-/** The attempts of a failed job are those of the workers of failed jobs, so they outdate nothing. */
+/** A failed job outdates no other job, because only the workers of the failed queue have made its attempts. */
 function noteIfBegun(changed: ChangedId, { id, state }: Job): void {
   if (state.failure !== undefined || !hasBegun(state)) return;
   if (changed.begunId === null || isNewerId(id, changed.begunId)) changed.begunId = id;

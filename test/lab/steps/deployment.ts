@@ -13,7 +13,7 @@ export async function deployment(lab: Lab, retry: readonly (string | number)[] =
   let worker: ReturnType<typeof startWorker> | undefined;
   return {
     jobs,
-    /** What `onError` has got, in all workers. */
+    /** The errors that `onError` has received, in all workers. */
     errors,
     /** Stops the worker, and starts one with this handler. */
     deploy: async (handler: (job: ResumableJob) => unknown, kv = lab.kv): Promise<void> => {

@@ -53,7 +53,7 @@ export class DebounceOrder {
   /** `isBinding` is false for entries whose rules do not keep the order. */
   check({ before, after }: Pick<Entry, "before" | "after">, isBinding: boolean): void {
     const jobs = after.filter(isDebounced);
-    // Of two jobs that one entry adds, the first one has been taken.
+    // If one entry adds two jobs, the taken job is the older job.
     for (const { id } of jobs.toSorted((a, b) => b.state.attempt - a.state.attempt))
       if (!this.#added.includes(id)) this.#added.push(id);
     for (const { id, state } of isBinding ? jobs : []) {
