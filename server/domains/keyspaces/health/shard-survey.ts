@@ -137,7 +137,10 @@ export function shardInfo(survey: ShardSurvey, shard: Shard): ShardInfo {
   const [leader = null, led] =
     [...reports].find(([, each]) => each?.role === "leader" && each.term === newestTerm) ?? [];
   const lagOf = (id: NodeId): number | null => {
-    const match = id === leader ? Infinity : led?.matches?.find(([node]) => node === id)?.[1];
+    const heard = id === leader ? Infinity : led?.matches?.find(([node]) => node === id)?.[1];
+    const reported = survey.late?.includes(id) ? undefined : reports.get(id)?.commitIndex;
+    // A new leader has 0 for each replica that has not responded yet.
+    const match = heard === 0 ? reported : heard;
     if (led === undefined || match === undefined) return null;
     return Math.max(0, led.commitIndex - Math.max(match, start.index));
   };

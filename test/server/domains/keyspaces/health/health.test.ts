@@ -455,9 +455,21 @@ test("a restored shard keeps its place in the list, and in the warning about ske
   assert.match(linesOf(restored, 1), /^warning keyspace mail: shard 0 \(nodes 1, 2, 3\) has 97 %/);
 });
 
+test("if a new leader has not heard from a replica, the lag is from its report, or unknown", () => {
+  const matches: ReplicaReport["matches"] = [
+    [2, 0],
+    [3, 0],
+  ];
+  const survey = surveyOf({ replicas: { 1: { matches }, 2: { commitIndex: 47 } }, down: [3] });
+  const lagsIn = (each: ShardSurvey) =>
+    shardInfo(each, must(each.catalog.shards[0], "it exists")).replicas.map(({ lag }) => lag);
+  assert.equal(lagsIn(survey), [0, 3, null]);
+  assert.equal(lagsIn({ ...survey, late: [nodeId(2)] }), [0, null, null]);
+});
+
 test("lags are those that the newest leader knows", () => {
   const matches: ReplicaReport["matches"] = [
-    [1, 0],
+    [1, 1],
     [3, 44],
   ];
   const survey = surveyOf({ replicas: { 2: { role: "leader", term: 3, matches } }, down: [3] });
