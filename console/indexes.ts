@@ -83,14 +83,23 @@ function unreadyNote(index: IndexStatus | undefined): HTMLElement {
   return paused ? note("warn", `${progress} The build waits for space.`) : note("info", progress);
 }
 
-function blockedNote({ key, holder, inexact }: NonNullable<IndexStatus["blocked"]>): HTMLElement {
+function blockedNote({
+  key,
+  holder,
+  inexact,
+  uncomparable,
+}: NonNullable<IndexStatus["blocked"]>): HTMLElement {
   const link = (name: string) => h("a", { href: viewAddress("key", { name }) }, keyText(name));
   const reason = holder
     ? [
         inexact ? " has a number that is too large to compare with " : " has the same values as ",
         link(holder),
       ]
-    : [" has too many elements or levels"];
+    : [
+        uncomparable
+          ? ` has an array or an object at ${keyText(uncomparable)}`
+          : " has too many elements or levels",
+      ];
   const advice = ". Correct the value, and create the index again.";
   return note("warn", "The build is blocked: ", link(key), ...reason, advice);
 }

@@ -67,8 +67,14 @@ export interface IndexStatus extends IndexDefinition {
   /**
    * The whole key at which a blocked build waits for the next `create`, or for the removal of either key. `holder` is the key with
    * equal values. Without `holder`, the value has too many elements or levels. `inexact`: the two numbers are too large to compare.
+   * `uncomparable`: the field of a unique index in which the value has an array or an object.
    */
-  readonly blocked?: { readonly key: string; readonly holder?: string; readonly inexact?: boolean };
+  readonly blocked?: {
+    readonly key: string;
+    readonly holder?: string;
+    readonly inexact?: boolean;
+    readonly uncomparable?: string;
+  };
   /** The number of indexed keys, or of their elements in an index of an array. It may include keys that were just deleted. */
   readonly entries: number;
   /** The number of keys that are left out, because their values are not JSON objects. */
@@ -162,7 +168,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
    * Creates the index unless it exists, and waits until it is ready, without a time limit. `signal` ends the wait, but not the
    * build. It needs the right `admin`, or `read` if the index exists. It rejects with `no_space` if the build pauses.
    *
-   * If a stored key blocks the build, it rejects with `duplicate` or `too_large`. Correct the key, and call it again as admin.
+   * If a stored key blocks the build, it rejects with `duplicate`, `too_large` or `bad_request`. Correct the key, and call it again as admin.
    *
    * Before it creates an index, it reads all keys. If one stores a field otherwise than it is read, it rejects with `conflict`,
    * and names the `migrateAll` that repairs the keys.
@@ -412,9 +418,13 @@ function throwIfBlocked(
   { prefix, fields }: IndexDefinition,
 ): void {
   if (status?.blocked === undefined) return;
-  const { key, holder, inexact } = status.blocked;
+  const { key, holder, inexact, uncomparable } = status.blocked;
   const detail = (reason: string): string =>
     `the build of the index ${prefix || '""'} ${fields.join()} has stopped at ${JSON.stringify(key)}, because ${reason}; correct the value, and call \`create\` again as admin`;
+  if (uncomparable !== undefined) {
+    const reason = `it has an array or an object at ${uncomparable}, and a unique index compares only fields such as tags[] or address.city`;
+    throw new KvError("bad_request", detail(reason), { key });
+  }
   if (holder === undefined)
     throw new KvError("too_large", detail("its value has too many elements or levels"), { key });
   if (inexact === true) {

@@ -89,7 +89,13 @@ const keys: Machine = {
     const indexed =
       indexes.length === 0
         ? null
-        : new IndexedValues(watched, { rows, revision: entry.index, indexes, work });
+        : new IndexedValues(watched, {
+            rows,
+            revision: entry.index,
+            indexes,
+            work,
+            rules: rules.indexes,
+          });
     const result = execute(indexed ?? watched, requests, {
       command,
       entry,
@@ -154,12 +160,13 @@ const catalog: Machine = {
 };
 
 const fieldIndexes: Machine = {
-  execute({ rows, requests, indexWork = new IndexWork() }, { data, index, timeMs }) {
+  execute({ rows, requests, indexWork: work = new IndexWork() }, { data, index, timeMs }, rules) {
     const command = decodeIndexCommand(data, commandHeaderBytes);
     if (command === "newer") throw new NewerEntry(index);
     if (command === "invalid") return refused("command for an index");
     rows.timeMs = timeMs;
-    const run = () => runIndexCommand({ rows, revision: index }, command, indexWork);
+    const run = () =>
+      runIndexCommand({ rows, revision: index }, command, { work, rules: rules.indexes });
     const whole = decodeOnce(data, commandHeaderBytes, () => command);
     if (whole.op === "refused") return whole;
     return whole.op === "once"

@@ -40,8 +40,13 @@ export const indexStatusSchema = namedObject("IndexStatus", {
   builtThrough: optionalField(v.string(), "The last key that the build has read."),
   paused: optionalField(v.picklist(["quota", "disk"]), "The build waits for space."),
   blocked: optionalField(
-    v.object({ key: v.string(), holder: v.optional(v.string()), inexact: v.optional(v.boolean()) }),
-    "The build has stopped at `key`, which has the value of `holder`. Without `holder`, it has too many elements or levels. With `inexact`, the two values are numbers that are too large to compare.",
+    v.object({
+      key: v.string(),
+      holder: v.optional(v.string()),
+      inexact: v.optional(v.boolean()),
+      uncomparable: v.optional(v.string()),
+    }),
+    "The build has stopped at `key`, which has the value of `holder`. Without `holder`, it has too many elements or levels, or an array or an object in the field `uncomparable`. With `inexact`, the two values are numbers that are too large to compare.",
   ),
 });
 

@@ -75,7 +75,11 @@ test("300 racing sign-ups for 30 addresses leave 30 users, and fail no other wri
     assert.ok(paths.some((path) => path.startsWith("/v1/batch")));
   }));
 
-const wrongValues = { duplicate: { email: "ada" }, too_large: { tags: tags(65) } };
+const wrongValues = {
+  duplicate: { email: "ada" },
+  too_large: { tags: tags(65) },
+  bad_request: { email: ["ada"] as never },
+};
 
 for (const [code, wrong] of Object.entries(wrongValues)) {
   for (const sharedRevisions of [false, true]) {
@@ -168,6 +172,11 @@ story(
     const { code, key } = await rejection(users.index(["tags[]"]).create());
     assert.equal([code, key], ["too_large", "user/2"]);
 
+    await users.put("2", { email: ["bob"] as never });
+    const uncomparable = await rejection(byEmail.create());
+    assert.equal([uncomparable.code, uncomparable.key], ["bad_request", "user/2"]);
+    assert.match(uncomparable.message, "an array or an object at email");
+
     await users.put("2", { email: "bob", tags: tags(64) });
     await Promise.all([byEmail.create(), users.index(["tags[]"]).create()]);
     assert.is((await byEmail.first({ equals: ["bob"] }))?.key, "2");
@@ -207,7 +216,8 @@ for (const way of ["object", "remote"] as const) {
     const claim = () => bob.claim("ada");
     const calls = [bob.visit(), claim(), bob.visit(), bob.tag(tags(65)), bob.visit()];
     assert.equal(await endsOf(calls), ["ok", "duplicate", "ok", "too_large", "ok"]);
-    assert.is(await bob.visit(), 4);
+    assert.equal(await endsOf([bob.claim(["ada"] as never), bob.visit()]), ["bad_request", "ok"]);
+    assert.is(await bob.visit(), 5);
     const { outcome, duplicate } = await rejection(claim());
     assert.equal(
       [outcome, duplicate?.key, duplicate?.holder],

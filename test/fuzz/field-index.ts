@@ -35,7 +35,12 @@ function compareValues(a: FieldValue, b: FieldValue): number {
 }
 
 function entryOf(a: FieldValue, c: FieldValue, key: string): string {
-  const object = objectIn(Buffer.from(JSON.stringify({ a, b: { c } })));
+  // Levels that are too deep to parse must not change the other fields.
+  const levels = key === "k" ? 140 : 0;
+  const deep = `${"[".repeat(levels)}${JSON.stringify([a, { c }])}${"]".repeat(levels)}`;
+  const object = objectIn(
+    Buffer.from(`{"deep":${deep},${JSON.stringify({ a, b: { c } }).slice(1)}`),
+  );
   assert.ok(object);
   const entry = entryKey(1, encodeFields(object, paths), key);
   assert.ok(entry.isWellFormed());

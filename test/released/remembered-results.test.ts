@@ -20,6 +20,7 @@ import { checksOf } from "../../server/state/indexes/strict-indexes.ts";
 import { newestRules } from "../../server/state/keys/newest-rules.ts";
 import { index } from "../../server/raft/entry.ts";
 import { deadlinesMax } from "../../server/state/earlier/deadline-limit.ts";
+import { shallowIndexRules } from "../../server/state/earlier/shallow-indexes.ts";
 import { lineOf } from "../../server/state/jobs/step-pages.ts";
 import { rulesIn } from "../../server/state/rules.ts";
 import { execute } from "../../server/state/keys/execute.ts";
@@ -163,11 +164,14 @@ const onStream = (more: Partial<StreamOperation> = {}): StreamOperation => ({
 });
 const sent = (epoch: number, seq: number) => onStream({ producer: { id: "p", epoch, seq } });
 
+/** Only an entry before `release-3` rejects it. */
+const tooDeep = [putOf("a", `${'{"a":'.repeat(100)}1${"}".repeat(100)}`)];
+
 /** The transactions that strict indexes and streams reject. */
 const newestRejections: readonly (readonly TransactionOperation[])[] = [
   [putOf("a", tagsFrom(1, 1)), putOf("b", tagsFrom(1, 1))],
   [putOf("a", tagsFrom(0, 65))],
-  [putOf("a", `${'{"a":'.repeat(100)}1${"}".repeat(100)}`)],
+  tooDeep,
   Array.from({ length: 65 }, (_, at) => putOf(`k${at}`, tagsFrom(64 * at, 64))),
   [putOf("q/job/1.result", tagsFrom(1, 1))],
   [onStream({ action: "append" })],
@@ -182,6 +186,7 @@ const newestRejections: readonly (readonly TransactionOperation[])[] = [
   [sent(0, 0), sent(1, 1)],
   [onStream({ action: "restart", owner: "job:q/1/step", value: none }), onStream()],
   [onStream(), onStream({ keepMs: 1 })],
+  [putOf("a", '{"tags":[{}]}')],
 ];
 
 function rememberedNow(then: readonly TransactionOperation[]): Uint8Array {
@@ -190,7 +195,8 @@ function rememberedNow(then: readonly TransactionOperation[]): Uint8Array {
   const indexes = [true, false].map((unique, id) => ({ ...definition, unique, id }));
   const list = utf8(JSON.stringify({ lastId: 1, indexes, dropped: [] }));
   rows.put({ key: indexListKey, value: list, contentType: null }, index(1));
-  Object.assign(rows, { checks: checksOf(rows, indexListIn(rows).indexes) });
+  const rules = then === tooDeep ? shallowIndexRules : newestRules.indexes;
+  Object.assign(rows, { checks: checksOf(rows, indexListIn(rows).indexes, rules) });
   const once = { op: "transaction", conditions: [], then, otherwise: [] } as const;
   const fingerprint = new Uint8Array(fingerprintBytes);
   const command: Command = { op: "once", requestKey: "r", fingerprint, command: once };

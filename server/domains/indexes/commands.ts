@@ -105,8 +105,9 @@ export async function untilBuilt(
   }
   if (status?.state === "ready") return { ok: true, status };
   if (status?.blocked !== undefined) {
-    const { holder, inexact } = status.blocked;
-    const code = holder === undefined || inexact === true ? "too_large" : "duplicate";
+    const { holder, inexact, uncomparable } = status.blocked;
+    const otherCode = holder === undefined || inexact === true ? "too_large" : "duplicate";
+    const code = uncomparable === undefined ? otherCode : "bad_request";
     return failure(code, `the index is ${stateText(status)}; ${blockedAdvice}`);
   }
   return failure("conflict", "another request has deleted the index during its build");

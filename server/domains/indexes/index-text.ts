@@ -6,7 +6,6 @@ import {
   overlappingIndexesMax,
   type FieldIndexDefinition,
 } from "../../state/commands/field-index.ts";
-import { depthMax } from "../../state/indexes/field-encoding.ts";
 import { counted } from "../../store/format/counted.ts";
 import { renderKey } from "../../store/format/terminal-text.ts";
 import type { IndexStatus } from "../../store/indexes.ts";
@@ -41,11 +40,18 @@ const pauseTexts = {
   disk: "paused until the disks have space",
 };
 
-function blockedText({ key, holder, inexact }: NonNullable<IndexStatus["blocked"]>): string {
+function blockedText({
+  key,
+  holder,
+  inexact,
+  uncomparable,
+}: NonNullable<IndexStatus["blocked"]>): string {
+  if (uncomparable !== undefined)
+    return `${renderKey(key)} has an array or an object at ${renderKey(uncomparable)}, but a unique index compares only fields such as tags[] or address.city`;
   if (holder !== undefined && inexact === true)
     return `${renderKey(key)} and ${renderKey(holder)} have numbers that are too large to compare, so store them as text`;
   if (holder !== undefined) return `${renderKey(key)} has the same value as ${renderKey(holder)}`;
-  return `${renderKey(key)} has more than ${indexElementsMax} elements or ${depthMax} levels`;
+  return `${renderKey(key)} has more than ${indexElementsMax} elements, or too many levels`;
 }
 
 export const blockedAdvice = "correct the value, and create the index again";

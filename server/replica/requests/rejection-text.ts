@@ -143,6 +143,10 @@ function ownText({ reason, key, numbers: [a, b], violation }: Rejection): Reject
       const detail = `the value of ${keyText} has more than ${a} levels of JSON, the maximum for the index ${indexText}`;
       return { detail, field: "value" };
     }
+    case "uncomparable": {
+      const detail = `the value of ${keyText} has an array or an object at ${violation?.fields[Number(a)]}, which the unique index ${indexText} cannot compare; store a text, a number or a boolean there, or replace the index by one with a field such as tags[] or address.city`;
+      return { detail, field: "value" };
+    }
     case "tooManyEntries":
       return {
         detail: `the values have more than ${a} elements in indexes of arrays; write fewer keys at a time`,

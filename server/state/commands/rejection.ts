@@ -41,6 +41,7 @@ export const rejectionReasons = [
   "epochUnstarted",
   "streamOfStep",
   "streamKeep",
+  "uncomparable",
 ] as const;
 
 export type RejectionReason = (typeof rejectionReasons)[number];
@@ -61,6 +62,7 @@ export interface Rejection {
    * - `resultsTooLarge`: the maximum of bytes, the maximum of rows
    * - `streamClosed`, `streamMoved`: `start` and `at` of the last offset
    * - `streamKeep`: the time for which the stream keeps a message, or 0 if it keeps all
+   * - `uncomparable`: the position of the field in the index
    * - `producerFenced`: the epoch of the producer
    * - `producerGap`, `epochUnstarted`: the next sequence number of the producer
    */
@@ -70,7 +72,12 @@ export interface Rejection {
 }
 
 /** The reasons for which a strict index rejects the value of a key. */
-export const indexReasons: readonly RejectionReason[] = ["duplicate", "tooManyElements", "tooDeep"];
+export const indexReasons: readonly RejectionReason[] = [
+  "duplicate",
+  "tooManyElements",
+  "tooDeep",
+  "uncomparable",
+];
 
 export interface IndexViolation {
   readonly prefix: string;
@@ -103,8 +110,9 @@ const notFound: readonly RejectionReason[] = [
 /** The failure code that the client gets. */
 export function rejectionCode(
   reason: RejectionReason,
-): "conflict" | "duplicate" | "too_large" | "not_found" {
+): "bad_request" | "conflict" | "duplicate" | "too_large" | "not_found" {
   if (reason === "duplicate") return reason;
+  if (reason === "uncomparable") return "bad_request";
   if (tooLarge.includes(reason)) return "too_large";
   return notFound.includes(reason) ? "not_found" : "conflict";
 }

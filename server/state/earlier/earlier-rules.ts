@@ -22,6 +22,7 @@
  * | `release-3`, which a hold to 2.0.0 lacks too | lets a newer debounced job pass an older one, opens no output in a retry, and adds one id with and without `idUntil` | `job-returns.ts` |
  * | `release-3` | lets an open output expire | this file |
  * | `release-3` | ignores the settings in a write to an existing stream | `stream-settings.ts` |
+ * | `release-3` | indexes no deep value, and lets a unique index take an array or an object as null | `shallow-indexes.ts` |
  *
  * The other features of the baseline only allow new commands, which earlier logs do not contain.
  *
@@ -37,6 +38,7 @@ import { earlierJobRules } from "./earlier-jobs.ts";
 import { rememberAsBefore, rememberUnjoined } from "./earlier-requests.ts";
 import { runPlainSeriesCommand } from "./plain-series.ts";
 import { withSentence } from "./sentences.ts";
+import { shallowIndexRules } from "./shallow-indexes.ts";
 import { withoutLaterSettings } from "./stream-settings.ts";
 
 /** `has` tells whether a feature is in force. With all features, the result has the members of `newest`. */
@@ -52,6 +54,7 @@ export function withEarlierRules(newest: Rules, has: (feature: Feature) => boole
     ...(!has("release-3") && {
       outlivesDeadline: () => false,
       streamOperation: withoutLaterSettings,
+      indexes: shallowIndexRules,
     }),
     jobs: earlierJobRules(newest.jobs, has),
   };

@@ -11,7 +11,7 @@ import { rejectionCode, type Rejection } from "../commands/rejection.ts";
 export function withSentence(result: CommandResult): CommandResult {
   if (result.op !== "failed" || "sentence" in result.why) return result;
   const code = rejectionCode(result.why.reason);
-  assert(code !== "duplicate", "a strict index needs the baseline");
+  assert(code !== "duplicate" && code !== "bad_request", "a strict index needs the baseline");
   return { ...result, why: { code, sentence: releasedSentence(result.why) } };
 }
 
@@ -62,6 +62,7 @@ function releasedSentence({ reason, key, numbers: [a, b] }: Rejection): string {
     case "epochUnstarted":
     case "tooManyElements":
     case "tooDeep":
+    case "uncomparable":
     case "tooManyEntries":
       // No node of that version applies an entry with this reason.
       return "";

@@ -14,15 +14,19 @@
  * No encoded value is the beginning of another one, and none contains NUL. So encoded fields can be joined.
  */
 
-import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
 import { parseJsonText } from "../../../client/wire/json-names.ts";
-import { fieldTextLengthMax, indexElementsMax, type FieldValue } from "../commands/field-index.ts";
+import {
+  fieldPathBytesMax,
+  fieldTextLengthMax,
+  indexElementsMax,
+  type FieldValue,
+} from "../commands/field-index.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
-/** Runtimes differ in the nesting that they can parse, so a deeper value is not indexed. */
-export const depthMax = 64;
+/** Runtimes differ in the nesting that they can parse. No path leads deeper than its names, one array and `kv:version`. */
+const parsedDepthMax = fieldPathBytesMax / 2 + 2;
 
 const double = new DataView(new ArrayBuffer(8));
 /** It ignores a byte order mark, which some editors write. */
@@ -130,15 +134,33 @@ export function elementsOf(
   return elements;
 }
 
+/** The position of the first field that has null in the index only because of an array or an object, or -1. */
+export const uncomparableFieldOf = (
+  object: JsonObject,
+  paths: readonly (readonly string[])[],
+): number => paths.findIndex((path) => hasUncomparable(object, path));
+
+/** `isInList`: the path has passed an array without `[]`, so the index misses every value there. */
+function hasUncomparable(part: unknown, path: readonly string[], isInList = false): boolean {
+  const [name, ...rest] = path;
+  if (part === null) return false;
+  if (name === undefined) return isInList || typeof part === "object";
+  if (Array.isArray(part)) return part.some((each) => hasUncomparable(each, path, true));
+  const inner = partAt(part, [isArrayName(name) ? name.slice(0, -2) : name]);
+  const parts = isArrayName(name) && Array.isArray(inner) ? inner : [inner];
+  return parts.some((each) => hasUncomparable(each, rest, isInList));
+}
+
 const isObject = (value: unknown): value is JsonObject =>
   typeof value === "object" && value !== null && !Array.isArray(value);
 
 /** The JSON object in a value, or the state in `["kv:version", N, state]`. Null for all other values. */
 export function objectIn(value: Uint8Array): JsonObject | null {
-  if (!hasIndexedDepth(value)) return null;
+  const shallow = withoutLevelsBelow(value, parsedDepthMax);
+  if (shallow === null) return null;
   let json: unknown;
   try {
-    json = parseJsonText(utf8.decode(value));
+    json = parseJsonText(utf8.decode(shallow));
   } catch (error) {
     // Another error, such as a lack of memory, would not happen on every node.
     if (error instanceof SyntaxError || error instanceof TypeError) return null;
@@ -148,19 +170,17 @@ export function objectIn(value: Uint8Array): JsonObject | null {
   return isObject(json) ? json : null;
 }
 
-/** Whether a value is text that begins like JSON, and has more than `depthMax` levels. */
-export function isTooDeep(value: Uint8Array): boolean {
-  if (hasIndexedDepth(value) || !isUtf8(value)) return false;
-  return /^\s*[[{]/.test(utf8.decode(value));
-}
-
-const [quote, backslash, openBracket, closeBracket, openBrace, closeBrace] = [
-  0x22, 0x5c, 0x5b, 0x5d, 0x7b, 0x7d,
+const [space, quote, backslash, openBracket, closeBracket, openBrace, closeBrace] = [
+  0x20, 0x22, 0x5c, 0x5b, 0x5d, 0x7b, 0x7d,
 ];
 
-/** Whether JSON has 1 to `depthMax` levels of objects and arrays. */
-function hasIndexedDepth(json: Uint8Array): boolean {
-  let depth = 0;
+/**
+ * Empties the objects and arrays below level `depthMax` of JSON. Returns `json` itself if it has no such level. Null if it has no
+ * level at all, or if a deep level is not closed.
+ */
+export function withoutLevelsBelow(json: Uint8Array, depthMax: number): Uint8Array | null {
+  let copy: Uint8Array | undefined;
+  let [depth, deepStart] = [0, 0];
   let hasLevel = false;
   let isInText = false;
   for (let at = 0; at < json.length; at++) {
@@ -168,11 +188,12 @@ function hasIndexedDepth(json: Uint8Array): boolean {
     if (byte === quote) isInText = !isInText;
     else if (isInText) {
       if (byte === backslash) at++;
-    } else if (byte === closeBrace || byte === closeBracket) depth--;
-    else if (byte === openBrace || byte === openBracket) {
-      if (++depth > depthMax) return false;
+    } else if (byte === closeBrace || byte === closeBracket) {
+      if (--depth === depthMax) (copy ??= new Uint8Array(json)).fill(space, deepStart, at);
+    } else if (byte === openBrace || byte === openBracket) {
+      if (depth++ === depthMax) deepStart = at + 1;
       hasLevel = true;
     }
   }
-  return hasLevel;
+  return hasLevel && depth <= depthMax ? (copy ?? json) : null;
 }

@@ -23,7 +23,7 @@ export interface StoredIndex extends FieldIndexDefinition {
 
 export interface BlockedBuild {
   readonly key: string;
-  /** The earlier key with an equal value. Missing if the value has too many elements or levels. */
+  /** The earlier key with an equal value. Missing if the value itself is the reason. */
   readonly holder?: string | undefined;
 }
 

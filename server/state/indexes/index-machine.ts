@@ -10,19 +10,19 @@ import {
   putIndexList,
 } from "./index-list.ts";
 import { progressIn, putProgress, type IndexWrite } from "./index-rows.ts";
-import type { IndexWork } from "./indexed-values.ts";
+import type { IndexedWrite } from "./indexed-values.ts";
 import { slices } from "./slices.ts";
 
 /** Returns the result of an empty transaction. `succeeded` is false if a create has added no index, or a drop has found none. */
 export function runIndexCommand(
   write: IndexWrite,
   command: FieldIndexCommand,
-  work: IndexWork,
+  { work, rules }: Pick<IndexedWrite, "work" | "rules">,
 ): CommandResult {
   let succeeded = true;
   if (command.op === "create") succeeded = create(write, command);
   else if (command.op === "drop") succeeded = drop(write, command);
-  else work.rows += slices[command.op](write);
+  else work.rows += slices[command.op](write, rules);
   return { op: "transaction", succeeded, results: [], revision: write.revision };
 }
 

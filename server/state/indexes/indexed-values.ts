@@ -23,13 +23,19 @@ import type { Index } from "../../raft/entry.ts";
 import type { RowRevisions } from "../commands/row.ts";
 import { RowsLayer } from "../rows/rows-layer.ts";
 import type { NewRow, Rows, ValueChecks } from "../rows/rows.ts";
-import { objectIn, type JsonObject } from "./field-encoding.ts";
+import type { JsonObject } from "./field-encoding.ts";
 import { fieldsOf, IndexEntries } from "./index-entries.ts";
 import { covers, type FieldIndex } from "./index-list.ts";
 import type { IndexWrite } from "./index-rows.ts";
 import { addRemovedKeys } from "./removed-keys.ts";
 import { buildBytesMax, extraEntriesIn, extraEntriesMax, sliceKeys } from "./slices.ts";
-import { checksOf, claimPrefixesOf, holdersAt, isIndexed } from "./strict-indexes.ts";
+import {
+  checksOf,
+  claimPrefixesOf,
+  holdersAt,
+  isIndexed,
+  type IndexRules,
+} from "./strict-indexes.ts";
 
 /** Counts the work for indexes since a state was opened. It paces the node, and is no part of the state. */
 export class IndexWork {
@@ -45,6 +51,7 @@ export class IndexWork {
 export interface IndexedWrite extends IndexWrite {
   readonly indexes: readonly FieldIndex[];
   readonly work: IndexWork;
+  readonly rules: IndexRules;
 }
 
 /** The rows of one command for keys, which keep the indexes. Call `finish` after the last change. */
@@ -57,7 +64,7 @@ export class IndexedValues extends RowsLayer {
   constructor(watched: Rows, write: IndexedWrite) {
     super(watched);
     this.#write = write;
-    this.#checks = checksOf(write.rows, write.indexes);
+    this.#checks = checksOf(write.rows, write.indexes, write.rules);
   }
 
   override get checks(): ValueChecks | undefined {
@@ -73,7 +80,7 @@ export class IndexedValues extends RowsLayer {
           ? 1
           : 1 + (sliceKeys * row.value.byteLength) / buildBytesMax;
       if (!covers(fieldIndex, row.key)) continue;
-      if (object === undefined) object = objectIn(row.value);
+      if (object === undefined) object = this.#write.rules.objectIn(row.value);
       const fields = fieldsOf(fieldIndex, object);
       if (before === null && fieldIndex.isStrict)
         this.#write.work.newKeys += (sliceKeys * extraEntriesIn(fields)) / extraEntriesMax;

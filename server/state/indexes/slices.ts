@@ -7,7 +7,6 @@ import { arrayFieldOf, type IndexSlice } from "../commands/field-index.ts";
 import { afterKey, afterPrefix, firstKey, type KeyRange } from "../commands/key-range.ts";
 import type { Row } from "../commands/row.ts";
 import { firstKeysIn, type RowReader } from "../rows/rows.ts";
-import { objectIn } from "./field-encoding.ts";
 import { entriesIn, fieldsOf, IndexEntries, storedFields } from "./index-entries.ts";
 import {
   changeIndex,
@@ -25,7 +24,7 @@ import {
   type IndexWrite,
 } from "./index-rows.ts";
 import { hasRemovedKeys, partsIn, removeFirstKeys } from "./removed-keys.ts";
-import { IndexCheck } from "./strict-indexes.ts";
+import { IndexCheck, type IndexRules } from "./strict-indexes.ts";
 
 /** These limits decide what a stored log entry does, so they never change. */
 export const sliceKeys = 128;
@@ -101,18 +100,18 @@ export function rowsToBuild(
 }
 
 /** The build of a strict index stops before a value that a write could not have stored. */
-function build(write: IndexWrite): number {
+function build(write: IndexWrite, rules: IndexRules): number {
   const { rows } = write;
   const built = nextToBuild(rows);
   if (built === undefined) return 0;
   const { found, isLast } = rowsToBuild(rows, built);
   const entries = new IndexEntries(write, built.id);
-  const check = built.isStrict ? new IndexCheck(rows, built, new Set()) : null;
+  const check = built.isStrict ? new IndexCheck(rows, built, { rules, changes: new Set() }) : null;
   let blocked: BlockedBuild | undefined;
   let [passed, extraEntries] = [0, 0];
   for (const { key, value } of found) {
     if (covers(built, key)) {
-      const object = objectIn(value);
+      const object = rules.objectIn(value);
       const violation = check?.rejectionOf({ key, value, object })?.violation;
       if (violation !== undefined) {
         blocked = { key, holder: violation.holder ?? undefined };
@@ -197,7 +196,9 @@ function clear(write: IndexWrite): number {
   return keys.length;
 }
 
-export const slices: Readonly<Record<IndexSlice, (write: IndexWrite) => number>> = {
+export const slices: Readonly<
+  Record<IndexSlice, (write: IndexWrite, rules: IndexRules) => number>
+> = {
   build,
   sweep,
   clear,

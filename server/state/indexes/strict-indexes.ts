@@ -5,7 +5,7 @@
  * |---|---|
  * | `duplicate` | has a *claim* of another key, its *holder*. A claim is an entry of a unique index without a null |
  * | `tooManyElements` | would get more than `indexElementsMax` entries |
- * | `tooDeep` | cannot be parsed on every runtime, so its claims are unknown |
+ * | `uncomparable` | has an array or an object in a field of a unique index, which would count as null and never collide |
  * | `keyOfQueue` | would have an entry, but its key has the form of a queue's own key |
  * | `tooManyEntries` | would bring its log entry above `writtenElementsMax` |
  *
@@ -31,12 +31,11 @@ import type { IndexViolation, Rejection } from "../commands/rejection.ts";
 import { isJobState } from "../jobs/job-migration.ts";
 import type { RowReader, ValueChanges, ValueChecks } from "../rows/rows.ts";
 import {
-  depthMax,
   elementsOf,
-  isTooDeep,
   objectIn,
   textStart,
   tuplesOf,
+  uncomparableFieldOf,
   type IndexedTuple,
   type JsonObject,
 } from "./field-encoding.ts";
@@ -84,28 +83,53 @@ export interface CheckedValue {
   readonly object: JsonObject | null;
 }
 
+/** The members of `Rules` for indexes. */
+export interface IndexRules {
+  readonly objectIn: typeof objectIn;
+  /** Null if a strict index can know all claims of the value. */
+  readonly unreadable: (
+    fieldIndex: FieldIndex,
+    checked: CheckedValue,
+  ) => Pick<Rejection, "reason" | "numbers"> | null;
+}
+
+export const indexRules: IndexRules = {
+  objectIn,
+  unreadable({ unique, paths }, { object }) {
+    const at = unique === true && object !== null ? uncomparableFieldOf(object, paths) : -1;
+    return at < 0 ? null : { reason: "uncomparable", numbers: [BigInt(at)] };
+  },
+};
+
+interface CheckOptions {
+  readonly rules: IndexRules;
+  /** The stored values of these keys hold nothing. */
+  readonly changes: Pick<ValueChanges, "has">;
+}
+
 /** Checks values for one index, as if each earlier one were stored. */
 export class IndexCheck {
   readonly #rows: RowReader;
   readonly #fieldIndex: FieldIndex;
+  readonly #rules: IndexRules;
   readonly #changes: Pick<ValueChanges, "has">;
   /** The checked key of each encoded claim. */
   readonly #claimed = new Map<string, string>();
 
-  /** The stored values of the keys in `changes` hold nothing. */
-  constructor(rows: RowReader, fieldIndex: FieldIndex, changes: Pick<ValueChanges, "has">) {
+  constructor(rows: RowReader, fieldIndex: FieldIndex, { rules, changes }: CheckOptions) {
+    this.#rules = rules;
     this.#rows = rows;
     this.#fieldIndex = fieldIndex;
     this.#changes = changes;
   }
 
-  rejectionOf({ key, value, object }: CheckedValue): Rejection | null {
+  rejectionOf(checked: CheckedValue): Rejection | null {
+    const { key, object } = checked;
     const { id, prefix, fields, paths, unique } = this.#fieldIndex;
     const violation: IndexViolation = { prefix, fields, values: [], holder: null };
-    if (object === null)
-      return isTooDeep(value)
-        ? { reason: "tooDeep", key, numbers: [BigInt(depthMax)], violation }
-        : null;
+    const unreadable = this.#rules.unreadable(this.#fieldIndex, checked);
+    if (unreadable !== null) return { ...unreadable, key, violation };
+    if (object === null) return null;
     const tuples = tuplesOf(object, paths);
     if (tuples.length > indexElementsMax)
       return { reason: "tooManyElements", key, numbers: [BigInt(indexElementsMax)], violation };
@@ -142,17 +166,23 @@ export class IndexCheck {
 }
 
 /** The checks for one log entry. Undefined if no index is strict. `rows` must not show the key form of jobs. */
-export function checksOf(rows: RowReader, indexes: readonly FieldIndex[]): ValueChecks | undefined {
+export function checksOf(
+  rows: RowReader,
+  indexes: readonly FieldIndex[],
+  rules: IndexRules,
+): ValueChecks | undefined {
   const strict = indexes.filter(({ isStrict }) => isStrict);
-  return strict.length === 0 ? undefined : new StrictIndexes(rows, strict);
+  return strict.length === 0 ? undefined : new StrictIndexes(rows, strict, rules);
 }
 
 class StrictIndexes implements ValueChecks {
   readonly #rows: RowReader;
   readonly #indexes: readonly FieldIndex[];
+  readonly #rules: IndexRules;
   #elementsLeft = writtenElementsMax;
 
-  constructor(rows: RowReader, indexes: readonly FieldIndex[]) {
+  constructor(rows: RowReader, indexes: readonly FieldIndex[], rules: IndexRules) {
+    this.#rules = rules;
     this.#rows = rows;
     this.#indexes = indexes;
   }
@@ -162,7 +192,8 @@ class StrictIndexes implements ValueChecks {
   }
 
   rejectionOfName(key: string, value: Uint8Array): Rejection | null {
-    const object = isOwnKeyOfQueue(key) && jobOfKey(key) === null ? objectIn(value) : null;
+    const object =
+      isOwnKeyOfQueue(key) && jobOfKey(key) === null ? this.#rules.objectIn(value) : null;
     // A worker replaces the placeholder of its result.
     if (object === null || pendingMsIn(this.#rows.get(key)?.contentType) !== null) return null;
     // The settings of a queue are puts too.
@@ -178,14 +209,14 @@ class StrictIndexes implements ValueChecks {
     const values: CheckedValue[] = [];
     for (const [key, row] of changes) {
       if (row !== null && this.covers(key) && !jobValues.includes(key))
-        values.push({ key, value: row.value, object: objectIn(row.value) });
+        values.push({ key, value: row.value, object: this.#rules.objectIn(row.value) });
     }
     const tooMany = this.#takeElements(values);
     if (tooMany !== null) return tooMany;
     for (const fieldIndex of this.#indexes) {
       const indexed = values.filter(({ key }) => isIndexed(this.#rows, fieldIndex, key));
       if (indexed.length === 0) continue;
-      const check = new IndexCheck(this.#rows, fieldIndex, changes);
+      const check = new IndexCheck(this.#rows, fieldIndex, { rules: this.#rules, changes });
       for (const each of indexed) {
         const rejection = check.rejectionOf(each);
         if (rejection !== null) return rejection;

@@ -5,6 +5,7 @@
 
 import type { CommandResult } from "../commands/command.ts";
 import type { StreamOperation } from "../commands/stream.ts";
+import { indexRules, type IndexRules } from "../indexes/strict-indexes.ts";
 import { jobRules, type JobRules } from "../jobs/job-rules.ts";
 import type { RowReader } from "../rows/rows.ts";
 import { runSeriesCommand } from "../series/series.ts";
@@ -24,6 +25,7 @@ export interface Rules {
   readonly runSeriesCommand: typeof runSeriesCommand;
   /** The operation on a stream as it is executed. */
   readonly streamOperation: (rows: RowReader, operation: StreamOperation) => StreamOperation;
+  readonly indexes: IndexRules;
   readonly jobs: JobRules;
 }
 
@@ -37,5 +39,6 @@ export const newestRules: Rules = {
   putProblem,
   runSeriesCommand,
   streamOperation: (_, operation) => operation,
+  indexes: indexRules,
   jobs: jobRules,
 };

@@ -137,7 +137,7 @@ class Trial {
   constructor(state: EffectState, rows: RowState, rules: Rules) {
     this.#state = state;
     this.#rules = rules;
-    const view = new JobView(unchangeable(rows));
+    const view = new JobView(unchangeable(rows, rules));
     const jobs = rules.jobs.hasRecords ? new JobOverlay(view.stored) : undefined;
     this.#rows = view;
     this.#overlay = new Overlay(Object.defineProperty(view, "jobs", { value: jobs }));
@@ -405,7 +405,7 @@ function mostBytesOf(operation: TransactionOperation): number {
 }
 
 /** The base of an overlay whose changes are never applied. */
-function unchangeable(rows: RowState): Rows {
+function unchangeable(rows: RowState, rules: Rules): Rows {
   const fail = (): never => {
     throw new Error("a trial of a write must not change the rows");
   };
@@ -415,7 +415,7 @@ function unchangeable(rows: RowState): Rows {
     scan: (range, options) => rows.scan(range, options),
     // The entries of a chain must not share the limit of one entry.
     get checks() {
-      return checksOf(rows, indexListIn(rows).indexes);
+      return checksOf(rows, indexListIn(rows).indexes, rules.indexes);
     },
     deadlines: rows.deadlines,
     leased: rows.leased,

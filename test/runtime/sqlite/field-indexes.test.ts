@@ -68,7 +68,7 @@ test("every runtime has the recorded hash, whenever it flushes or installs a sna
   }
 });
 
-test("a byte order mark is ignored; invalid UTF-8 and more than 64 levels are skipped", () => {
+test("a byte order mark is ignored; invalid UTF-8 is skipped, and before `release-3` more than 64 levels", () => {
   withScene((scene) => {
     create(scene);
     scene.put("mark", '\ufeff {"a": 1}\r\n');
@@ -80,6 +80,10 @@ test("a byte order mark is ignored; invalid UTF-8 and more than 64 levels are sk
         Uint8Array.from([...utf8Bytes('{"a":"'), ...bytes, ...utf8Bytes('"}')]),
       );
     assert.equal(indexedKeys(scene, byA), ["64", "mark", "braces"]);
+    scene.bringIntoForce(["release-3"]);
+    scene.put("400000", `{"b":${nested(400_000)},"a":2}`);
+    scene.put("unclosed", `{"a":2,"b":${"[".repeat(400_000)}}`);
+    assert.equal(indexedKeys(scene, byA), ["64", "mark", "400000", "braces"]);
   });
 });
 

@@ -8,12 +8,17 @@ import type { AskedCall } from "../../../../server/store/objects.ts";
 import type { Duplicate } from "../../../../server/store/failure.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
 import { client, type Answered } from "../../asker.ts";
+import { TestStore } from "../../test-store.ts";
 
 const byEmail = "prefix=user/&fields=email&unique=true";
 const byTag = "prefix=user/&fields=tags[],n";
 
-async function scene(...indexes: string[]) {
-  const { ask, store } = client();
+const scene = (...indexes: string[]) => sceneOn(new TestStore(), indexes);
+const heldScene = (...indexes: string[]) =>
+  sceneOn(new TestStore({ featuresOf: "2.0.0" }), indexes);
+
+async function sceneOn(store: TestStore, indexes: readonly string[]) {
+  const { ask } = client({}, store);
   const create = (named: string, init?: RequestInit) => ask("PUT", `/v1/indexes?${named}`, init);
   for (const named of indexes) assert.is((await create(named)).status, 200);
   const put = (key: string, value: unknown, init?: RequestInit) =>
@@ -75,7 +80,7 @@ test("only equal values collide, and null never does", async () => {
   const { put } = await scene(byEmail);
   const long = "😀".repeat(300);
   const values = [7, "7", "A", "a", true, "\ud800", "\ud801", "\ufffd", `${long}a`, `${long}b`];
-  for (const [at, email] of [...values, null, null, undefined, undefined, [1], [1]].entries())
+  for (const [at, email] of [...values, null, null, undefined, undefined].entries())
     assert.is(codeOf(await put(`user/${at}`, { email })), "ok", `${at}`);
   for (const [at, email] of values.entries())
     assert.is(holderIn(await put("user/x", { email })), `user/${at}`);
@@ -246,10 +251,11 @@ test("an index of an array finds each key once by an element, with pages and cou
   assert.match((await find(byTag, [])).text, /400.*no value for the array field/);
 });
 
-test("too many elements or levels reject a write, and block a build", async () => {
-  const { ask, create, put, status } = await scene();
+const nested = (levels: number): unknown => (levels === 0 ? 1 : { a: nested(levels - 1) });
+
+test("too many elements, or levels under a hold, reject a write, and block a build", async () => {
+  const { ask, create, put, status } = await heldScene();
   const tags = Array.from({ length: 65 }, (_, at) => at);
-  const nested = (levels: number): unknown => (levels === 0 ? 1 : { a: nested(levels - 1) });
   await put("user/a", { tags });
   await create(byTag);
   assert.equal((await status())["blocked"], { key: "user/a" });
@@ -261,6 +267,56 @@ test("too many elements or levels reject a write, and block a build", async () =
   assert.is(codeOf(await put("user/b", nested(64))), "ok");
   const binary = Buffer.concat([Buffer.from("{".repeat(99)), Buffer.from([0xff])]);
   assert.is(codeOf(await ask("PUT", "/v1/kv/user/b", { body: binary })), "ok");
+});
+
+test("a deep value is indexed by a write and by a build, but not under a hold", async () => {
+  const [plain, longest] = [
+    "prefix=user/&fields=email",
+    `prefix=user/&fields=${"a.".repeat(127)}a`,
+  ];
+  for (const [made, keys] of [
+    [scene, ["user/a", "user/b"]],
+    [heldScene, []],
+  ] as const) {
+    const { create, put, find } = await made(longest);
+    await put("user/a", { email: 1, a: nested(127), tree: nested(500) });
+    await create(plain);
+    await put("user/b", ["kv:version", 2, { a: nested(127), tree: nested(500), email: 1 }]);
+    for (const named of [plain, longest]) assert.equal(keysIn(await find(named, [1])), keys);
+  }
+  const { put } = await scene(byEmail);
+  await put("user/a", { tree: nested(500), email: 1 });
+  assert.is(holderIn(await put("user/b", { tree: nested(500), email: 1 })), "user/a");
+});
+
+const uncomparable: [field: string, rejected: object, accepted: object][] = [
+  ["a", { a: [1] }, { a: null, b: [1] }],
+  ["a", { a: { b: 1 } }, { b: {} }],
+  ["a.b", { a: [{ b: 1 }] }, { a: [] }],
+  ["a.b", { a: [[{ b: 1 }]] }, { a: [1, { c: 1 }] }],
+  ["a[]", { a: [1, { b: 1 }] }, { a: [2, null] }],
+  ["a[]", { a: [[1]] }, { a: [] }],
+  ["a[].b", { a: [{ b: [1] }] }, { a: [{ b: 2, c: [] }, 3] }],
+];
+
+test("a unique index takes no array or object that it cannot compare", async () => {
+  for (const [field, rejected, accepted] of uncomparable) {
+    const plain = `prefix=user/&fields=n,${field}`;
+    const { create, put, find, status } = await scene();
+    await put("user/a", rejected);
+    await create(`${plain}&unique=true`);
+    assert.equal((await status())["blocked"], { key: "user/a", uncomparable: field });
+    assert.match((await find(`${plain}&unique=true`, [1, 1])).text, /409.*an array or an object/);
+    await put("user/a", accepted);
+    await create(`${plain}&unique=true`);
+    assert.is((await status())["state"], "ready");
+    const { json } = await put("user/a", rejected, { headers: { "idempotency-key": "k" } });
+    assert.equal([json["code"], json["outcome"]], ["bad_request", "not_applied"]);
+    assert.match(String(json["detail"]), `an array or an object at ${field},`);
+    assert.is(codeOf(await put("user/a", accepted)), "ok");
+    for (const other of [await scene(plain), await heldScene(`${plain}&unique=true`)])
+      assert.is(codeOf(await other.put("user/a", rejected)), "ok");
+  }
 });
 
 test("one log entry takes 128 full arrays under one index, but not under two", async () => {
