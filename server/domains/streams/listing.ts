@@ -2,8 +2,9 @@
 
 import * as v from "valibot";
 import { operation } from "../../api/operations/command.ts";
-import { valueProperties } from "../../api/operations/common-fields.ts";
+import { booleanField, valueProperties } from "../../api/operations/common-fields.ts";
 import {
+  limitField,
   listedPartOf,
   namePageFields,
   revisedFields,
@@ -174,6 +175,9 @@ export const listAppends = operation({
   query: {
     name: documented(nameField, "The stream."),
     after: optionalField(offsetField, "Only appends that begin at this offset or later."),
+    before: optionalField(offsetField, "Only appends that begin before this offset."),
+    reverse: optionalField(booleanField, "With `true`, the newest append comes first."),
+    limit: optionalField(limitField, "Maximum number of appends."),
     ...readFields,
   },
   answer: recentKind(
@@ -189,17 +193,20 @@ export const listAppends = operation({
   readsHistory: true,
   isData: true,
   shardBy: ({ name }) => ({ key: name }),
-  async run({ store }, { name, after, ...recency }) {
+  async run({ store }, { name, after, before, reverse = false, limit, ...recency }) {
     const options = readOptionsIn(recency);
     const found = await store.get(headKey(name), options);
     if (!found.ok) return found;
     const head = headOf(found.row);
     const { id = 0, tail = { start: 0, at: 0 } } = head ?? {};
+    const end = Math.min(before?.at ?? tail.at, tail.at);
     const page = await store.list({
       ...options,
       prefix: streamPrefix(name),
-      start: messageBound(name, id, Math.min(after?.at ?? 0, tail.at)),
-      end: messageBound(name, id, tail.at),
+      start: messageBound(name, id, Math.min(after?.at ?? 0, end)),
+      end: messageBound(name, id, end),
+      reverse,
+      ...(limit !== undefined && { limit }),
       bytesMax: valueBytesMax,
     });
     if (!page.ok) return page;

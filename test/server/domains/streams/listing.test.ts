@@ -1,8 +1,10 @@
-/** The cost of a list of streams at a revision, as an export reads it. */
+/** The pages of appends, and the cost of a list of streams at a revision, as an export reads it. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import type { ListedAppend } from "../../../../server/domains/streams/listing.ts";
 import { streamOperation } from "../../../../server/state/commands/stream.ts";
+import { transactionOf } from "../../../../server/state/commands/transaction.ts";
 import { GrowingIndex } from "../../../../storage/history/key-index.ts";
 import { appOf } from "../../raw-http.ts";
 import { TestStore } from "../../test-store.ts";
@@ -66,6 +68,32 @@ test("a long list at a revision ends when its client has gone", async () => {
   // A client that has only closed its direction of the connection still gets a short list, and the newest streams.
   assert.is((await listed(store, `revision=${revision}&limit=10`, gone)).streams?.length, 10);
   assert.is((await listed(store, "", gone)).streams?.length, 300);
+});
+
+test("appends are listed from either end, between two offsets", async () => {
+  const store = new TestStore();
+  for (const text of "abcde") {
+    const value = new TextEncoder().encode(text);
+    await store.transact(transactionOf([], { ...streamOperation("log", "write"), value }));
+  }
+  const app = appOf(store);
+  const page = async (query: string) => {
+    const url = `http://localhost/v1/streams/appends?name=log&${query}`;
+    const response = await app.fetch(new Request(url, { headers: { host: "localhost" } }));
+    return (await response.json()) as { appends: ListedAppend[]; more: boolean; code?: string };
+  };
+  const text = async (query: string): Promise<string> => {
+    const { appends, more } = await page(query);
+    return appends.map(({ value }) => value).join("") + (more ? "…" : "");
+  };
+  const [a, , c] = (await page("")).appends.map(({ offset }) => offset);
+  assert.is(await text("limit=2"), "ab…");
+  assert.is(await text("limit=2&reverse=true"), "ed…");
+  assert.is(await text(`reverse=true&before=${c}`), "cba");
+  assert.is(await text(`after=${a}&before=${c}`), "bc");
+  assert.is(await text(`after=${c}&before=${a}`), "");
+  for (const query of ["limit=0", "before=now", "reverse=maybe"])
+    assert.is((await page(query)).code, "bad_request", query);
 });
 
 test.run();
