@@ -5,9 +5,11 @@
 
 import type { ChangeJson } from "../client/watch/watch-place.ts";
 import { watchableBelow } from "./access.ts";
+import { tabToken } from "./api.ts";
 import { h, refresh, row, searchField, setText, stacked, table } from "./dom.ts";
 import { followChanges, type FollowedKeys } from "./follow.ts";
 import { amountText, countText, keyText, timeText } from "./format.ts";
+import { recalled, remember } from "./history-entry.ts";
 import type { OpenView } from "./open-view.ts";
 import { valueStart } from "./value.ts";
 import { viewAddress, go, narrowed, whileVisible, type View } from "./view.ts";
@@ -16,44 +18,63 @@ import { viewAddress, go, narrowed, whileVisible, type View } from "./view.ts";
 const shownMax = 500;
 const waitingText = "Waiting for changes. The newest comes first.";
 
+interface SeenChanges {
+  /** Names the entry of the browser's history. */
+  readonly id: number;
+  readonly token: string;
+  readonly following: FollowedKeys & { readonly selection: Record<string, string> };
+  readonly body: HTMLElement;
+  /** Rows that are not shown yet, the oldest first. */
+  waiting: HTMLElement[];
+}
+
+let lastSeen: SeenChanges | undefined;
+
+/** Back returns to the rows of the last view, and its watch continues where it has stopped. */
+function seenChanges(selection: Record<string, string>): SeenChanges {
+  const token = tabToken();
+  if (lastSeen?.token === token && lastSeen.id === recalled("changes")) return lastSeen;
+  lastSeen = { id: Math.random(), token, following: { selection }, body: h("tbody"), waiting: [] };
+  remember("changes", lastSeen.id);
+  return lastSeen;
+}
+
 export function changesView(view: OpenView): View {
   const { query, signal } = view;
   const key = query.get("key");
   const prefix = query.get("prefix") ?? "";
-  const selection: Record<string, string> = key === null ? { prefix } : { key };
-  const following: FollowedKeys = { selection };
-  const body = h("tbody");
+  const seen = seenChanges(key === null ? { prefix } : { key });
+  const { following, body } = seen;
   const frame = table("Changes", ["Time", "Change", "Key", "Value", "Revision"], body);
   const status = h("span", { role: "status", hidden: true }, waitingText);
   const limits = h("div");
   let isPaused = false;
-  /** Rows that are not shown yet, the oldest first. */
-  let waiting: HTMLElement[] = [];
 
   const draw = (): void => {
     if (isPaused) return;
     setText(status, waitingText);
-    body.prepend(...waiting.toReversed());
-    waiting = [];
+    body.prepend(...seen.waiting.toReversed());
+    seen.waiting = [];
     while (body.children.length > shownMax) body.lastElementChild?.remove();
     stacked(frame);
   };
   const add = (rows: readonly HTMLElement[]): void => {
     // Many batches may arrive between two pictures of the screen.
-    if (waiting.length === 0) requestAnimationFrame(draw);
-    waiting = [...waiting, ...rows].slice(-shownMax);
+    if (seen.waiting.length === 0) requestAnimationFrame(draw);
+    seen.waiting = [...seen.waiting, ...rows].slice(-shownMax);
     if (!isPaused) return;
-    const kept = waiting.length === shownMax ? " The page keeps only the newest." : "";
-    setText(status, `Paused. ${amountText(waiting.length, "new change")}.${kept}`);
+    const kept = seen.waiting.length === shownMax ? " The page keeps only the newest." : "";
+    setText(status, `Paused. ${amountText(seen.waiting.length, "new change")}.${kept}`);
   };
   const narrow = async (): Promise<void> => {
     if (key !== null) return;
     // If the node cannot tell the rights, the watch fails too, and reports the reason.
     const granted = await watchableBelow(prefix).catch((): string[] => []);
     const own = narrowed(prefix, granted, (each) => viewAddress("changes", { prefix: each }));
-    selection["prefix"] = own.prefix;
+    following.selection["prefix"] = own.prefix;
     refresh(limits, own.remark);
   };
+  draw();
   whileVisible(signal, async (visible) => {
     await narrow();
     for await (const news of followChanges(following, visible)) {

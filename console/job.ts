@@ -21,6 +21,7 @@ import {
   type JobValue,
   type WholeJob,
 } from "./queue-jobs.ts";
+import { streamLink } from "./stream.ts";
 import { valuePanel } from "./value-panel.ts";
 import { valueIn, valueSize } from "./value.ts";
 import { note, trail, viewAddress, type View } from "./view.ts";
@@ -77,6 +78,19 @@ function facts(queue: string, job: WholeJob): Child[] {
     uniqueId !== undefined && fact("Id", keyText(job.id)),
     uniqueId !== undefined && fact("Unique id", uniqueId),
   ];
+}
+
+/** A finished job no longer names its outputs, but they name the job. */
+function outputFact(queue: string, id: string, { job, readable }: SeenJob): Child {
+  if (job === null || job.state === "finished") {
+    const href = viewAddress("streams", { queue, job: job?.id ?? id });
+    return fact("Output", h("a", { href }, "Search the streams"));
+  }
+  const names = (job.outputs ?? []).flatMap((name) => [
+    readable.some((own) => name.startsWith(own)) ? streamLink(name) : keyText(name),
+    ", ",
+  ]);
+  return names.length > 0 && fact("Output", ...names.slice(0, -1));
 }
 
 function notes({ job, gate }: SeenJob): Child[] {
@@ -155,7 +169,7 @@ export function jobView(view: OpenView, queue: string, id: string): View {
   const [[steps, showSteps], [children, showChildren]] = [stepsTable(), childrenTable()];
   const show = (seen: SeenJob): void => {
     const { job } = seen;
-    refresh(factList, ...(job ? facts(queue, job) : []));
+    refresh(factList, ...(job ? facts(queue, job) : []), outputFact(queue, id, seen));
     refresh(noteArea, ...notes(seen));
     actions.show(seen);
     refresh(errorArea, ...errorParts(job));

@@ -9,6 +9,7 @@ import { bytesText, countText, keyText, leftText, momentText, timeText } from ".
 import { crumbs, folderOf, keyCrumbs, pastNote } from "./keys.ts";
 import { committed, entriesFrom, keysFrom, onlyKey } from "./listing.ts";
 import { actionResult, tellInNextView, type OpenView } from "./open-view.ts";
+import { sameNameNote } from "./streams.ts";
 import { valuePanel } from "./value-panel.ts";
 import { valueIn, valueSize } from "./value.ts";
 import { confirmed, go, note, viewAddress, type View } from "./view.ts";
@@ -85,6 +86,7 @@ function currentKey(view: OpenView, key: string): Child[] {
     replace(
       area,
       row === null ? h("p", "There is no such key.") : factList,
+      row === null && sameNameNote(key, view.signal),
       row && valuePanel(key, valueIn(row)),
       h(
         "div.actions",

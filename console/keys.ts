@@ -11,7 +11,9 @@ import { indexedKeys, indexSelector } from "./indexes.ts";
 import { KeyTable, type KeyOrFolder } from "./key-table.ts";
 import { dataPath } from "./keyspace-choice.ts";
 import { keysAndJobsFrom, keysFrom, onlyKey } from "./listing.ts";
+import { userKeysFilter } from "./object-keys.ts";
 import { tellError, tellInNextView, type OpenView } from "./open-view.ts";
+import { streamsNote } from "./streams.ts";
 import { go, note, trail, viewAddress, type View } from "./view.ts";
 
 const pageRows = 100;
@@ -29,6 +31,7 @@ export function keysView(view: OpenView): View {
     heading: crumbs(prefix, undefined, revision),
     body: [
       tools(view, prefix, text),
+      text !== "" && !revision && streamsNote(prefix, text, view.signal),
       text === "" ? ordered(view, prefix) : finds(view, prefix, text),
     ],
   };
@@ -130,6 +133,7 @@ interface FolderContent {
   readonly onlyShard?: number | undefined;
   readonly isDeletable: boolean;
   readonly hasOnlyJobs?: boolean;
+  readonly hasInternalKeys?: boolean;
 }
 
 function listing(view: OpenView, prefix: string): HTMLElement {
@@ -140,6 +144,7 @@ function listing(view: OpenView, prefix: string): HTMLElement {
   const remove = deleteButton(view, prefix);
   const when = { level: query.get("level"), revision };
   const selection = { prefix, delimiter: "/", limit: String(pageRows), ...when };
+  const [userKeysIn, streams] = [userKeysFilter(when), h("div")];
   let pages = 1;
 
   const hasJobs = async (signal: AbortSignal): Promise<boolean> =>
@@ -161,7 +166,9 @@ function listing(view: OpenView, prefix: string): HTMLElement {
       if (cursor !== undefined && page < pages) continue;
       const hasOnlyJobs = items.length === 0 && !revision && (await hasJobs(signal));
       const { onlyShard } = found;
-      return { items, hasMore: cursor !== undefined, onlyShard, isDeletable, hasOnlyJobs };
+      const own = await userKeysIn(items, signal);
+      const [hasMore, hasInternalKeys] = [cursor !== undefined, own.length < items.length];
+      return { items: own, hasMore, onlyShard, isDeletable, hasOnlyJobs, hasInternalKeys };
     }
   };
   const show = (content: FolderContent): void => {
@@ -169,8 +176,11 @@ function listing(view: OpenView, prefix: string): HTMLElement {
     const isEmpty = items.length === 0 && !hasOnlyJobs;
     list.show(items, selection);
     refresh(past, ...pastNotes(view, onlyShard));
-    refresh(status, isEmpty && "There are no keys here.", hasOnlyJobs && onlyJobs(prefix));
-    more.hidden = !hasMore;
+    const none = content.hasInternalKeys ? onlyInternalKeys(prefix) : "There are no keys here.";
+    refresh(status, isEmpty && none, hasOnlyJobs && onlyJobs(prefix));
+    if (isEmpty && !revision && !streams.hasChildNodes())
+      streams.append(streamsNote(prefix, "", view.signal));
+    more.hidden = !hasMore || (isEmpty && prefix.includes("//"));
     remove.hidden = !isDeletable || isEmpty;
   };
   const failed = (error: unknown): void =>
@@ -183,7 +193,7 @@ function listing(view: OpenView, prefix: string): HTMLElement {
     if (hadFocus) list.focusRow(before);
   };
   const more = h("button", { hidden: true, click: () => void showMore() }, "Show more");
-  return h("div", past, list.element, status, h("div.actions", more, remove));
+  return h("div", past, list.element, status, streams, h("div.actions", more, remove));
 }
 
 const asFolder = (key: string): KeyOrFolder => ({ key, revision: null });
@@ -233,6 +243,13 @@ const onlyJobs = (prefix: string): HTMLElement =>
     ),
   );
 
+const onlyInternalKeys = (prefix: string): HTMLElement =>
+  h(
+    "span",
+    "There are only internal keys of objects here. ",
+    h("a", { href: viewAddress("objects", { kind: prefix.split("/")[0] }) }, "Show the objects"),
+  );
+
 const oldData = (folder: string): HTMLElement =>
   h(
     "a",
@@ -250,6 +267,7 @@ function finds(view: OpenView, folder: string, text: string): HTMLElement {
   const stopping = new AbortController();
   const stop = h("button", { click: () => stopping.abort() }, "Stop");
   const wanted = text.toLowerCase();
+  const userKeysIn = userKeysFilter({ revision });
   // Every key has the name of the folder, so only a text with a slash is looked for in it.
   const skipped = wanted.includes("/") ? 0 : folderOf(folder).length;
   const read = async (signal: AbortSignal): Promise<void> => {
@@ -268,7 +286,7 @@ function finds(view: OpenView, folder: string, text: string): HTMLElement {
       )) {
         keys += rows.length;
         const some = rows.filter(({ key }) => key.slice(skipped).toLowerCase().includes(wanted));
-        found.push(...some.slice(0, findsMax - found.length));
+        found.push(...(await userKeysIn(some, signal)).slice(0, findsMax - found.length));
         if (some.length > 0) list.show(found);
         if (found.length >= findsMax) break;
         report(" so far");

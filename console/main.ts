@@ -15,6 +15,8 @@
  *   objects.ts   kinds and their objects (`object.ts`)      calls.ts     their alarms and messages
  *   queues.ts    queues and their jobs (`queue-jobs.ts`)    queue-search.ts  finds the queues among all keys
  *   job.ts       one job (`job-steps.ts`)                   job-groups.ts  the jobs that hold up groups
+ *   streams.ts   streams (`stream-requests.ts`)             stream.ts    one stream and its appends
+ *   object-keys.ts the internal keys of objects             history-entry.ts  the state that Back restores
  *   listing.ts   reads keys                                 preview.ts   the start of values in a list
  *   open-view.ts how views read, refresh and act            paged-table.ts  pages of a list
  *   view.ts      what the views share                       dom.ts       elements, charts, tables
@@ -49,6 +51,7 @@ import { objectsView } from "./objects.ts";
 import { actionResult, OpenView, tell } from "./open-view.ts";
 import { queuesView } from "./queues.ts";
 import { seriesView } from "./series.ts";
+import { streamsView } from "./streams.ts";
 import { hasUnsavedTokens, tokensView } from "./tokens.ts";
 import { versionsView } from "./versions.ts";
 import {
@@ -74,6 +77,7 @@ const views: Readonly<Record<ViewName, (place: OpenView) => View>> = {
   series: seriesView,
   locks: locksView,
   queues: queuesView,
+  streams: streamsView,
   objects: objectsView,
   tokens: tokensView,
 };
@@ -86,6 +90,7 @@ const tabs = (
     ["changes", "Changes", "h"],
     ["objects", "Objects", "o"],
     ["queues", "Queues", "q"],
+    ["streams", "Streams", "r"],
     ["series", "Series", "s"],
     ["locks", "Locks", "l"],
     ["tokens", "Tokens", "t"],

@@ -3,11 +3,19 @@
 import { callsPrefix, indexPrefix, tombstone } from "../client/objects/call-rows.ts";
 import { idProblem, kindForm, kindNameProblem } from "../client/objects/object-id.ts";
 import { compareAsNodes } from "../client/wire/key-order.ts";
-import { readableBelow } from "./access.ts";
+import { readableBelow, tabMayRead } from "./access.ts";
 import { callColumns, callsOfKind } from "./calls.ts";
 import { h, nameLink, searchField, type LiveRow } from "./dom.ts";
 import { countText } from "./format.ts";
-import { countBelow, entryFrom, keysFrom, startAfterPage, type ListedKeys } from "./listing.ts";
+import {
+  countBelow,
+  entryFrom,
+  keysFrom,
+  onlyKey,
+  startAfterPage,
+  type ListedKeys,
+} from "./listing.ts";
+import { hasInternalFolder } from "./object-keys.ts";
 import { isObjectState, objectView } from "./object.ts";
 import type { OpenView } from "./open-view.ts";
 import {
@@ -45,16 +53,28 @@ export function objectsView(view: OpenView): View {
 
 // ------------------------------------------------------------------ all kinds
 
-/** No list of kinds exists. A top folder counts as one if it has pending calls, or if its first key has a JSON object. */
-async function isKind(name: string, signal: AbortSignal): Promise<boolean> {
-  const [calls, first] = await Promise.all([
-    keysFrom({ prefix: callsPrefix(name), limit: "1" }, signal),
-    // The folder of remembered results may come first.
-    keysFrom({ prefix: `${name}/`, delimiter: "/", limit: "2" }, signal),
-  ]);
-  if (calls.rows.length > 0) return true;
+/**
+ * No list of kinds exists, so the keys of a top folder decide. A state of the first version is plain JSON. If its kind has no internal
+ * keys, the folder looks like the JSON of any other program.
+ */
+async function contentOf(name: string, signal: AbortSignal): Promise<"kind" | "json" | "other"> {
+  if (await hasInternalFolder(name, signal)) return "kind";
+  const first = await keysFrom({ prefix: `${name}/`, delimiter: "/", limit: "2" }, signal);
   const entry = first.rows[0] && (await entryFrom(first.rows[0].key, signal));
-  return isObjectState(entry) || entry?.value === tombstone;
+  if (entry?.value === tombstone) return "kind";
+  if (!isObjectState(entry)) return "other";
+  return entry?.value?.startsWith("{") ? "json" : "kind";
+}
+
+function jsonFoldersRemark(names: readonly string[]): HTMLElement | undefined {
+  if (names.length === 0) return undefined;
+  const links = names.flatMap((kind) => [
+    h("a", { href: viewAddress("objects", { kind }) }, kind),
+    ", ",
+  ]);
+  const text =
+    "These folders have JSON, but no sign of objects. Open one here only if it is a kind: ";
+  return h("p.links", text, ...links.slice(0, -1));
 }
 
 /** A page of the top folders that have the name of a kind, and that the token may read. `start` is the first possible one. */
@@ -79,10 +99,10 @@ async function foldersFrom(start: string, signal: AbortSignal) {
 }
 
 function allKinds(view: OpenView): View {
-  const verdicts = new Map<string, boolean>();
+  const verdicts = new Map<string, Awaited<ReturnType<typeof contentOf>>>();
   const linesOf = async (kind: string, visible: AbortSignal): Promise<LiveRow[]> => {
-    if (!verdicts.has(kind)) verdicts.set(kind, await isKind(kind, visible));
-    if (!verdicts.get(kind)) return [];
+    if (!verdicts.has(kind)) verdicts.set(kind, await contentOf(kind, visible));
+    if (verdicts.get(kind) !== "kind") return [];
     const counts = await callCounts(kind, visible);
     const numbers = callSections.map((show, at) =>
       countLink(countText(counts[at] ?? 0), {
@@ -96,7 +116,8 @@ function allKinds(view: OpenView): View {
   const read = async (cursor: string | undefined, visible: AbortSignal): Promise<TablePage> => {
     const { names, start } = await foldersFrom(cursor ?? "", visible);
     const lines = await Promise.all(names.map((kind) => linesOf(kind, visible)));
-    return { lines: lines.flat(), cursor: start };
+    const remark = jsonFoldersRemark(names.filter((name) => verdicts.get(name) === "json"));
+    return { lines: lines.flat(), cursor: start, remark };
   };
   const open = (text: string): void => {
     const [kind, id] = text.split(/\/(.*)/s);
@@ -121,6 +142,45 @@ const emptyTexts = {
   failed: "No call has failed.",
 };
 
+interface ListedObject {
+  /** `KIND/ID` */
+  readonly key: string;
+  /** Null if the object has only pending calls. */
+  readonly revision: number | null;
+}
+
+/**
+ * Merges the states with the folders of pending calls, `KIND///{KIND/ID}/`. Both listings cover the same range of `KIND/ID…`, so
+ * each object is on one page.
+ */
+async function objectsPage(
+  kind: string,
+  { begin, start }: { readonly begin: string; readonly start: string | undefined },
+  signal: AbortSignal,
+): Promise<{ readonly objects: readonly ListedObject[]; readonly next: string | undefined }> {
+  const [prefix, calls] = [`${kind}/${begin}`, `${callsPrefix(kind)}{`];
+  // An object with rows has two entries: its state and its folder.
+  const paging = { delimiter: "/", limit: String(2 * pageLines + 2) };
+  const page = await keysFrom({ prefix, start, ...paging }, signal);
+  const end = page.rows[pageLines]?.key ?? startAfterPage(page);
+  const range = { prefix: calls + prefix, start: start && calls + start, end: end && calls + end };
+  const folders: ListedKeys = (await tabMayRead(range.prefix))
+    ? await keysFrom({ ...range, ...paging }, signal)
+    : { rows: [] };
+  const next = startAfterPage(folders)?.slice(calls.length) ?? end;
+  const objects: ListedObject[] = page.rows.filter(
+    ({ key }) => next === undefined || compareAsNodes(key, next) < 0,
+  );
+  for (const folder of folders.prefixes ?? []) {
+    const key = folder.slice(calls.length, -"}/".length);
+    // The brace sorts a folder after the longer ids, so its state may be on an earlier page.
+    const isEarlier = start !== undefined && compareAsNodes(key, start) < 0;
+    const { rows } = isEarlier ? await keysFrom(onlyKey(key), signal) : page;
+    if (!rows.some((state) => state.key === key)) objects.push({ key, revision: null });
+  }
+  return { objects: objects.sort((a, b) => compareAsNodes(a.key, b.key)), next };
+}
+
 function oneKind(view: OpenView, kind: string): View {
   const { query, signal } = view;
   const section = choiceIn(sections, query.get("show"));
@@ -137,17 +197,14 @@ function oneKind(view: OpenView, kind: string): View {
     start: string | undefined,
     visible: AbortSignal,
   ): Promise<TablePage> => {
-    // An object with rows has two entries: its state and its folder.
-    const limit = String(2 * pageLines + 2);
-    const selection = { prefix: `${kind}/${begin}`, delimiter: "/", start, limit };
-    const page = await keysFrom(selection, visible);
-    const { rows } = page;
-    const lines = rows.slice(0, pageLines).map(({ key, revision }): LiveRow => {
+    const { objects, next } = await objectsPage(kind, { begin, start }, visible);
+    const lines = objects.map(({ key, revision }): LiveRow => {
       const id = key.slice(kind.length + 1);
       const link = nameLink(viewAddress("objects", { kind, id }), id);
+      if (revision === null) return [key, link, h("span.quiet", "No state, only calls"), ""];
       return [`${key} ${revision}`, link, () => states.cell(key), countText(revision)];
     });
-    return { lines, cursor: rows[pageLines]?.key ?? startAfterPage(page) };
+    return { lines, cursor: next };
   };
   const filter = (text: string): void => go("objects", { kind, begin: text.replace(/\/.*/s, "") });
   const content =

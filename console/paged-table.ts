@@ -1,7 +1,8 @@
 /** A table that shows one page of a list of any length and follows its changes. */
 
-import { h, liveTable, setText, stacked, type LiveRow } from "./dom.ts";
+import { h, liveTable, refresh, setText, stacked, type Child, type LiveRow } from "./dom.ts";
 import { countText, keyText } from "./format.ts";
+import { recalled, remember } from "./history-entry.ts";
 import type { OpenView } from "./open-view.ts";
 
 export const pageLines = 25;
@@ -11,7 +12,9 @@ export interface TablePage {
   /** The cursor of the next page. Undefined on the last one. */
   readonly cursor?: string | undefined;
   /** Stands below the table, in place of the text for an empty list. */
-  readonly remark?: string | undefined;
+  readonly remark?: Child;
+  /** Called when the page is shown. A page that a later read has overtaken is never shown. */
+  readonly shown?: () => void;
 }
 
 export interface PagedList {
@@ -21,11 +24,12 @@ export interface PagedList {
   readonly empty?: string;
   /** `cursor` is undefined for the first page. */
   readonly read: (cursor: string | undefined, signal: AbortSignal) => Promise<TablePage>;
+  readonly pauseMs?: number;
 }
 
 export function pagedTable(view: OpenView, list: PagedList): HTMLElement {
   const { element, cursor, show } = pagesOf(list, () => look());
-  const look = view.follow({ read: (signal) => list.read(cursor(), signal), show });
+  const look = view.follow({ ...list, read: (signal) => list.read(cursor(), signal), show });
   return element;
 }
 
@@ -55,11 +59,12 @@ function pagesOf({ label, columns, empty }: Omit<PagedList, "read">, turned: () 
   const heading = h("h2", { hidden: true }, label);
   const status = h("div.status");
   /** The cursors of the pages after the first, up to the one that is shown. */
-  let cursors: readonly string[] = [];
+  let cursors = (recalled(label) ?? []) as readonly string[];
   let further: readonly string[] = [];
   const turner = (text: string, to: () => readonly string[]): HTMLButtonElement => {
     const click = async (): Promise<void> => {
       cursors = to();
+      remember(label, cursors);
       await turned();
       if (frame.getBoundingClientRect().top < 0) frame.scrollIntoView();
     };
@@ -68,7 +73,7 @@ function pagesOf({ label, columns, empty }: Omit<PagedList, "read">, turned: () 
   const previous = turner("Previous", () => cursors.slice(0, -1));
   const next = turner("Next", () => further);
   const pager = h("div.pager", { hidden: true }, previous, next);
-  const show = ({ lines, cursor, remark }: TablePage): void => {
+  const show = ({ lines, cursor, remark, shown }: TablePage): void => {
     showLines(lines);
     stacked(frame);
     further = cursor === undefined ? cursors : [...cursors, cursor];
@@ -77,7 +82,8 @@ function pagesOf({ label, columns, empty }: Omit<PagedList, "read">, turned: () 
     pager.hidden = previous.disabled && next.disabled;
     heading.hidden = empty !== undefined || (lines.length === 0 && pager.hidden);
     const none = pager.hidden ? (empty ?? "") : "This page is empty.";
-    setText(status, remark ?? (lines.length === 0 ? none : ""));
+    refresh(status, remark ?? (lines.length === 0 && none));
+    shown?.();
   };
   return { element: h("div", heading, frame, status, pager), cursor: () => cursors.at(-1), show };
 }

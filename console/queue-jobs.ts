@@ -50,6 +50,8 @@ export interface WholeJob extends ListedJob {
   /** The code, the causes and the first frames of `error`. */
   readonly errorDetail?: string;
   readonly contentType?: string;
+  /** The streams that end with it. */
+  readonly outputs?: readonly string[];
   readonly schedule?: { readonly name: string };
   /** It has no id if it has ended, or if the token may not read it. */
   readonly parent?: { readonly queue: string; readonly id?: string; readonly uniqueId?: string };
@@ -150,3 +152,10 @@ export function retryJob(
   const request = { method: "POST", body: { id: uniqueId, revision }, signal } as const;
   return change(queuePath(queue, "retry"), request);
 }
+
+/** Retries some of the oldest failed jobs. With the `before` of the last response, a job that has failed again is not retried twice. */
+export const retryOldestJobs = (queue: string, before: number | undefined, signal: AbortSignal) =>
+  change<{ retried: number; outdated?: number; more: boolean; before: number }>(
+    queuePath(queue, "retry"),
+    { method: "POST", body: { before }, signal },
+  );

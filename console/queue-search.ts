@@ -2,7 +2,7 @@
  * Finds queues. A listing with `jobs` shows a queue as the keys of its jobs, and its name may have any number of slashes.
  *
  * The search lists keys with the delimiter `/due/0`, because the time in a token begins with 0. So all plain jobs of a queue are one
- * entry. Jobs with a priority or a date, schedules, the pause and the limit are single keys that begin with `QUEUE/due/_`. The
+ * entry. Jobs with a priority or a date, schedules, the pause and the limits are single keys that begin with `QUEUE/due/_`. The
  * search jumps over the rest of those keys, over the values of jobs and over the pending calls of objects. It also jumps over a
  * folder that fills a whole page without a queue, and reports that.
  */
@@ -47,7 +47,9 @@ function commonFolder(first: string, last: string): string {
 
 /** The queue that has this group or key. Null for another entry. */
 const queueIn = (entry: string): string | null =>
-  jobOfKey(entry)?.queue ?? /^(.+)\/due\/(?:0|_paused|_limit)$/s.exec(entry)?.[1] ?? null;
+  jobOfKey(entry)?.queue ??
+  /^(.+)\/due\/(?:0|_paused|_limit|_concurrency)$/s.exec(entry)?.[1] ??
+  null;
 
 /** Failed jobs belong to the queue that they come from. */
 function ownerOf(name: string): string {

@@ -2,7 +2,7 @@
 
 import { failedQueue } from "../server/state/commands/job-rows.ts";
 import { tabMayWrite, readableBelow } from "./access.ts";
-import { codeOf, nodeTimeMs } from "./api.ts";
+import { codeOf, nodeTimeMs, RequestError } from "./api.ts";
 import { h, nameLink, searchField, setText, type LiveRow } from "./dom.ts";
 import {
   amountText,
@@ -26,7 +26,7 @@ import {
 } from "./job-parts.ts";
 import { jobView } from "./job.ts";
 import { keysAndJobsFrom } from "./listing.ts";
-import type { OpenView } from "./open-view.ts";
+import { tell, type OpenView } from "./open-view.ts";
 import {
   choiceBar,
   choiceIn,
@@ -39,6 +39,7 @@ import {
   jobsPage,
   jobStages,
   queueStatus,
+  retryOldestJobs,
   schedulesPage,
   stateOf,
   type JobStage,
@@ -46,7 +47,7 @@ import {
   type QueueStatus,
 } from "./queue-jobs.ts";
 import { searchQueues } from "./queue-search.ts";
-import { go, trail, viewAddress, type View } from "./view.ts";
+import { confirmed, go, note, trail, viewAddress, type View } from "./view.ts";
 
 const stages = Object.keys(jobStages) as JobStage[];
 
@@ -184,6 +185,34 @@ function jobsTable(view: OpenView, name: string, stage: JobStage): HTMLElement {
   return pagedTable(view, { label: "Jobs", columns, empty, read });
 }
 
+/** The nodes retry the jobs in several requests. */
+async function retryAll(name: string, signal: AbortSignal): Promise<string | false | null> {
+  const { failed } = await queueStatus(name, signal);
+  if (failed === 0) return false;
+  const title = `Retry all failed jobs of ${keyText(name)}?`;
+  const text = `The queue has ${amountText(failed, "failed job")} now. Each job gets all its tries again.`;
+  if (!(await confirmed({ title, text, action: "Retry all" }))) return null;
+  let [retried, outdated] = [0, 0];
+  try {
+    for (let before: number | undefined, more = true; more;) {
+      const done = await retryOldestJobs(name, before, signal);
+      retried += done.retried;
+      outdated += done.outdated ?? 0;
+      ({ before, more } = done);
+      if (more) tell(note("info", `Retried ${amountText(retried, "job")} so far.`));
+    }
+  } catch (error) {
+    if (retried + outdated === 0) throw error;
+    const reason = error instanceof RequestError ? error.message : "the view was left";
+    const count = error instanceof RequestError && error.isUnsure ? "at least " : "";
+    throw new Error(`retried ${count}${amountText(retried, "job")}, and then stopped: ${reason}`, {
+      cause: error,
+    });
+  }
+  const deleted = ` Deleted ${amountText(outdated, "job")} whose id has a newer value.`;
+  return `Retried ${amountText(retried, "job")}.${outdated > 0 ? deleted : ""}`;
+}
+
 const choices = { ...jobStages, groups: "In groups" } as const;
 
 function oneQueue(view: OpenView, name: string): View {
@@ -195,7 +224,14 @@ function oneQueue(view: OpenView, name: string): View {
   const inGroups = bar.lastElementChild as HTMLElement;
   inGroups.hidden = chosen !== "groups";
   const gate = h("p.warn", { hidden: true });
-  const show = (status: QueueStatus): void => {
+  const retry = view.button("Retry all…", "failed jobs", () => retryAll(name, view.signal));
+  retry.hidden = true;
+  const read = async (signal: AbortSignal) => ({
+    status: await queueStatus(name, signal),
+    mayRetry: chosen === "failed" && (await tabMayWrite(`${name}/`)),
+  });
+  const show = ({ status, mayRetry }: Awaited<ReturnType<typeof read>>): void => {
+    retry.hidden = !mayRetry || status.failed === 0;
     const { waitingInGroups = 0 } = status;
     for (const each of stages) showCount(each, countText(status[stateOf[each]]));
     showCount("groups", countText(waitingInGroups));
@@ -203,14 +239,14 @@ function oneQueue(view: OpenView, name: string): View {
     gate.hidden = gateText(status) === "";
     setText(gate, `This queue is ${gateText(status)}.`);
   };
-  view.follow({ read: (signal) => queueStatus(name, signal), show });
+  view.follow({ read, show });
   const goToJob = searchField("Go to a job", "", (job) => go("queues", { name, job }));
   return {
     title: name,
     heading: trail([["Queues", viewAddress("queues")]], name),
     body: [
       gate,
-      h("div.tools", bar, goToJob),
+      h("div.tools", bar, goToJob, retry),
       chosen === "groups"
         ? jobGroupsTable(view, name, query.get("group"))
         : jobsTable(view, name, chosen),

@@ -24,6 +24,7 @@ export type ViewName =
   | "series"
   | "locks"
   | "queues"
+  | "streams"
   | "objects"
   | "tokens";
 

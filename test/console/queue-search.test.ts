@@ -70,16 +70,17 @@ test("the number of jobs does not change the number of requests", async () => {
   assert.equal(found, { names: ["a", "b"], skipped: [], listings: 4, pages: 1 });
 });
 
-test("a queue is found if it has only priorities, dates, a schedule or a pause", async () => {
+test("a queue is found if it has only priorities, dates, a schedule, a pause or a concurrency", async () => {
   const found = await searched([
     ...jobs("dated", 1, wallLane(0)),
+    dueKey("narrow", "_concurrency"),
     ...jobs("nightly", 1, scheduleLane),
     dueKey("other", "_note"),
     dueKey("paused", "_paused"),
     ...jobs("urgent", 20_000, logLane(5)),
     ...jobs("video"),
   ]);
-  const names = ["dated", "nightly", "paused", "urgent", "video"];
+  const names = ["dated", "narrow", "nightly", "paused", "urgent", "video"];
   assert.equal(found, { names, skipped: [], listings: 3, pages: 1 });
 });
 

@@ -143,7 +143,7 @@ function scenarios(path: string): void {
   scenario("a failed call shows its error, and is retried and discarded", async (scope) => {
     const page = await opened(scope, "#objects?keyspace=shop");
     await linkIn(page, "show").waitFor();
-    assert.equal(await page.locator("tbody td:first-child").allInnerTexts(), ["account", "show"]);
+    assert.equal(await page.locator("tbody td:first-child").allInnerTexts(), ["show"]);
     await linkIn(page, "1 failed in show").click();
     await pressInRow(
       page,

@@ -103,6 +103,8 @@ const pictures: readonly (readonly [
     (page) => page.getByText("503").waitFor(),
   ],
   ["holding-job", "#queues?name=hooks&job=hook:7"],
+  ["streams", "#streams"],
+  ["stream", "#streams?name=replies/q1"],
   ["series", "#series?from=-1d"],
   ["locks", "#locks"],
   ["revoke-lease", "#locks", ask("Revoke…")],
@@ -221,6 +223,8 @@ await run(async (scope) => {
   await addStuckOrder(kv, "order:41");
   await kv.put("{shop}/orders/progress/order:41", '{"done":2,"of":3}', { ttl: "1h" });
   await addHeldUpGroup(kv, "hooks", { group: "customer/7", holder: "hook:7" });
+  const reply = kv.stream("replies/q1");
+  for (const word of ["It ", "is ", "42."]) await reply.append(word);
   const token = await firstToken(cluster);
   await fill(node);
 
