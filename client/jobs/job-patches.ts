@@ -125,7 +125,9 @@ export class JobPatches {
 
   /** Null if the call may begin now. It is a call of the handler itself, and has no end. */
   beforeCall(name: string): Promise<void> | null {
-    const patch = this.areOpen ? undefined : missingPatch(this.#steps.history, this.#port, name);
+    const patch = this.areOpen
+      ? undefined
+      : missingPatch(this.#steps.history, this.#port.made, name);
     const waiting = this.areOpen
       ? Promise.allSettled(this.#open.map(({ promise }) => promise))
       : patch && this.#checked(patch);
@@ -134,7 +136,7 @@ export class JobPatches {
 
   /** Null if the job may finish now. */
   beforeEnd(): Promise<void> | null {
-    const patch = missingPatch(this.#steps.history, this.#port);
+    const patch = missingPatch(this.#steps.history, this.#port.made);
     return patch ? this.#checked(patch).then(() => this.beforeEnd() ?? undefined) : null;
   }
 
@@ -150,7 +152,7 @@ export class JobPatches {
     if (this.#unmade([patch]).length === 0) return;
     const { name } = patch;
     return this.#postpone(
-      `${textOf(name)}, because it has taken the new path; if you have removed that call, put ${textOf(name, true)} in its place; if you have inserted a call directly before it, move that call behind it`,
+      `${textOf(name)}, because it has taken the new path; if you have removed that call, put ${textOf(name, true)} in its place; if you have inserted a call before it, give that call a patch of its own`,
     );
   }
 

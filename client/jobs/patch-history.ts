@@ -62,23 +62,22 @@ export function recordsAhead(
 /**
  * The record of a patch that is true and not retired, if this run must make its call before it begins the call `next`.
  * Without `next`, the run is about to finish the job.
+ *
+ * Only a call with a record before the patch may begin. Any other call may be the old path, even if the run has yet to make
+ * earlier calls, because the deployment of the patch may have inserted those calls.
  */
 export function missingPatch(
   history: StepHistory,
-  run: { readonly made: ReadonlySet<string>; readonly progress: () => Progress },
+  made: ReadonlySet<string>,
   next?: string,
 ): StepRecord | undefined {
   for (const [name, [patch, retirement]] of history.patches) {
-    if (patch?.value !== "true" || retirement || run.made.has(callOfPatch(name))) continue;
-    const records = history.all().filter(isOfCall);
-    const before = records.slice(0, records.indexOf(patch));
+    if (patch?.value !== "true" || retirement || made.has(callOfPatch(name))) continue;
     if (hasLostCause(history, patch)) continue;
-    if (next === undefined) return patch;
-    const ahead = new Set(recordsAhead(history, run.progress()));
-    // New code may insert a call before a stored one, and the question may follow `next`.
-    const isEarlier = (record: StepRecord): boolean =>
-      record.kind !== "patch" && (ahead.has(record) || record.name === next);
-    if (!before.some(isEarlier)) return patch;
+    const records = history.all();
+    const before = records.slice(0, records.indexOf(patch));
+    if (!before.some((each) => each.kind !== "patch" && each.name === next && isOfCall(each)))
+      return patch;
   }
   return undefined;
 }

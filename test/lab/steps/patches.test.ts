@@ -170,6 +170,45 @@ story("old code does not pass a patch whose new path has not begun", async (lab)
   assert.equal([await end(), ran], [true, ["new charge"]]);
 });
 
+story("old code runs no call in the place of a step before the question", async (lab) => {
+  const scene = await deployment(lab);
+  const { jobs, deploy, waits, end } = scene;
+  const ran: string[] = [];
+  const run = (job: ResumableJob, name: string) => job.step(name, () => void ran.push(name));
+  const newCode = async (job: ResumableJob) => {
+    await run(job, "inserted");
+    await run(job, (await job.patched("new charge")) ? "new charge" : "old charge");
+    await job.waitFor("go", long);
+    return "done";
+  };
+  await deploy(newCode);
+  await waits("go");
+  await deploy((job) => run(job, "old charge"));
+  await jobs.signal("j", "go");
+  await assertPostponed(lab, scene, lacksPatch);
+  await deploy(async (job) => {
+    if (await job.patched("later")) await run(job, "inserted later");
+    return newCode(job);
+  });
+  assert.equal([await end(), ran], ["done", ["inserted", "new charge"]]);
+});
+
+story("a step that has no record runs again beside a branch with a patch", async (lab) => {
+  const { deploy, end, errors } = await deployment(lab, []);
+  let runs = 0;
+  await deploy(async (job) => {
+    const asking = async () => {
+      for (const name of "abc") await job.step(name, () => 1);
+      const isNew = await job.patched("p");
+      await job.sleep("replay", "1s");
+      return isNew;
+    };
+    const late = ++runs > 1 && job.step("late", () => "ran");
+    return Promise.all([late, asking()]);
+  });
+  assert.equal([await end(), errors], [["ran", true], []]);
+});
+
 story("other changes of the same deployment change no answer", async (lab) => {
   const { jobs, deploy, waits, end } = await deployment(lab);
   await deploy(async (job) => {
@@ -188,7 +227,6 @@ story("other changes of the same deployment change no answer", async (lab) => {
   await deploy(handlerOf(["first", "inserted"]));
   await jobs.signal("j", "go");
   await waits("last");
-  await deploy(handlerOf(["inserted later", "first", "inserted"]));
   await jobs.signal("j", "last");
   assert.is(await end(), "false,false,true,false");
 });
