@@ -1,7 +1,7 @@
 /**
  * Jobs before the feature `release-3`, as 2.0.0 executes them. A debounced job waits only while another job of its id has begun,
  * whichever of them is older, and always keeps its place in its group. A retry runs every failed job, and opens no output.
- * Jobs with and without `idUntil` are never duplicates.
+ * Jobs with and without `idUntil` are never duplicates. A new job leaves the progress of an earlier job with its id.
  */
 
 import {
@@ -45,7 +45,8 @@ export const earlierRecordRules: RecordRules = {
     return true;
   },
   isOutdated: () => false,
-  holderOfOtherForm: () => null,
+  jobOfOtherForm: () => null,
+  dropEarlierProgress: () => {},
   debounceUpkeep: () => new DeferredJobs(),
   reopensOutputs: false,
 };

@@ -66,6 +66,7 @@ import { isApartIfSuspended, laneOfJobGroup, rejoin, tokenAfterRelease } from ".
 import { jobAt, movedJob, newJob, refilledJob, type Job, type QueuedJob } from "./job-record.ts";
 import type { RecordRules } from "./job-rules.ts";
 import {
+  hasBegun,
   isSuspect,
   isUsedUp,
   jobStateIn,
@@ -77,7 +78,7 @@ import {
 } from "./job-state.ts";
 import type { Jobs } from "./job-table.ts";
 import { deferReport } from "./late-ends.ts";
-import { idToAdd, isDebounced, isReused, stemOfId } from "./reused-ids.ts";
+import { hasIdUntil, holdsIdOf, idToAdd, isDebounced, stemOfId } from "./reused-ids.ts";
 import { appendLine, endOfPages, lineOf, removePages, StepPages } from "./step-pages.ts";
 import { endWithResult, reportToParent } from "./step-records.ts";
 import { isLeased, revokeEndedLeases } from "./taken-jobs.ts";
@@ -130,25 +131,29 @@ function putJob(
   operation: PutJobOperation,
   rules: RecordRules,
 ): TransactionOperationResult {
-  const [{ op, queue, state: stateBytes, placing }, jobs] = [operation, jobsIn(rows)];
+  const [{ op, queue, placing }, jobs] = [operation, jobsIn(rows)];
   const asked = must(partsOfToken(operation.token), "the codec has checked the token");
-  let { id, dueMs, ordinal } = asked;
-  const { lane } = asked;
-  if (placing?.hasNewId !== true) {
+  let [{ id, dueMs, ordinal }, stateBytes] = [asked, operation.state];
+  const [{ lane }, hasOwnId] = [asked, placing?.hasNewId !== true];
+  if (hasOwnId) {
+    const added = { queue, id, state: jobStateIn(stateBytes) };
+    const other = rules.jobOfOtherForm(jobs, added);
+    const holder = other !== null && holdsIdOf(other, added) ? other : null;
     id = idToAdd(rows, jobs, { queue, id, state: stateBytes });
-    if (isIdTaken(rows, queue, id)) {
-      const holder = asked.id.endsWith("t") ? jobs.find(queue, id) : null;
-      if (holder !== null && isDebounced(holder) && isReused(asked.id, stateBytes))
-        jobs.change(holder, refilledJob(holder, operation, revision));
-      return { op, token: tokenOf({ ...asked, id }), isAdded: false };
+    const isTaken = isIdTaken(rows, queue, id);
+    if (isTaken || holder !== null) {
+      // An untried job returns beside its successor, so a job of each form may wait.
+      const debounces = isDebounced(added) || (holder !== null && isDebounced(holder));
+      const waitsForValue = (job: Job): boolean =>
+        !hasBegun(job.state) && (isDebounced(job) || (holder !== null && !hasIdUntil(job)));
+      for (const job of debounces ? [jobs.find(queue, id), holder] : [])
+        if (job !== null && waitsForValue(job))
+          jobs.change(job, refilledJob(job, operation, revision));
+      const token = tokenOf({ ...asked, id: isTaken ? id : (holder?.id ?? id) });
+      return { op, token, isAdded: false };
     }
-    const state = jobStateIn(stateBytes);
-    const holder = rules.holderOfOtherForm(jobs, { queue, id, state });
-    if (holder !== null) {
-      if (isDebounced(holder) || isDebounced({ id, state }))
-        jobs.change(holder, refilledJob(holder, operation, revision));
-      return { op, token: tokenOf({ ...asked, id: holder.id }), isAdded: false };
-    }
+    if (other !== null && isDebounced(other))
+      stateBytes = jobStateBytes({ ...added.state, id: other.state.id });
     inheritSignals({ rows, revision }, queue, id);
   }
   if (placing !== undefined) {
@@ -158,7 +163,8 @@ function putJob(
   const place = { queue, lane, dueMs, ordinal, id };
   const token = tokenOf(place);
   const job = newJob(place, { token, stateBytes }, operation, { revision });
-  jobs.change(jobs.find(queue, id, job.key), job);
+  jobs.change(hasOwnId ? null : jobs.find(queue, id, job.key), job);
+  if (hasOwnId) rules.dropEarlierProgress(rows, job);
   return { op, token, isAdded: true };
 }
 

@@ -73,7 +73,7 @@ export class JobObservers {
 
   /** Call it after the last change of the command. */
   finish(): void {
-    this.#debounced.outdate?.(this.#rows.jobs, this.#revision);
+    this.#debounced.outdate?.(this.#rows, this.#revision);
     this.#lateEnds.finish(this.#revision);
     this.#steps.finish(this.#revision);
     this.#retriedOutputs?.finish(this.#rows, this.#revision);

@@ -6,6 +6,7 @@ import type { Row } from "../commands/row.ts";
 import type { TokenRange } from "./job-order.ts";
 import { isRefill, recordKeyOf, refilledJob, type Job, type QueuedJob } from "./job-record.ts";
 import type { Jobs } from "./job-table.ts";
+import { stemStart } from "./reused-ids.ts";
 import type { JobReader } from "./stored-jobs.ts";
 
 export type JobChange = readonly [before: Job | null, after: Job | null];
@@ -17,6 +18,7 @@ export class JobOverlay implements Jobs {
   readonly #jobs = new Map<string, Job | null>();
   /** The changed rows of the transaction. Null if the row was deleted. */
   readonly #rows: ReadonlyMap<string, Row | null>;
+  #hasStem = false;
 
   constructor(base: JobReader, rows: ReadonlyMap<string, Row | null> = new Map()) {
     this.#base = base;
@@ -61,6 +63,10 @@ export class JobOverlay implements Jobs {
     return ids.sort();
   }
 
+  mayHaveStems(queue: string): boolean {
+    return this.#hasStem || this.#base.mayHaveStems(queue);
+  }
+
   /** It lacks the jobs that were added or moved here. Only the trial of a take asks. */
   first(queue: string, range: TokenRange, count: number): string[] {
     return this.#base.first(queue, range, count);
@@ -81,6 +87,7 @@ export class JobOverlay implements Jobs {
   change(before: Job | null, after: Job | null): void {
     const { queue, id } = must(before ?? after, "a change has a job");
     this.#jobs.set(recordKeyOf(queue, id), after);
+    this.#hasStem ||= id.startsWith(stemStart);
     this.changes.push([before, after]);
   }
 

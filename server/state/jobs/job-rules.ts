@@ -3,10 +3,16 @@
 import type { Index } from "../../raft/entry.ts";
 import type { JobOperation } from "../commands/transaction.ts";
 import type { Rows } from "../rows/rows.ts";
-import { DebouncedJobs, defer, isOutdated, type DebounceUpkeep } from "./debounced-jobs.ts";
+import {
+  DebouncedJobs,
+  defer,
+  dropEarlierProgress,
+  isOutdated,
+  type DebounceUpkeep,
+} from "./debounced-jobs.ts";
 import { JobKeys, type JobEntry } from "./job-keys.ts";
 import { jobWithToken, runJobOperation, type JobScope } from "./job-moves.ts";
-import { holderOfOtherForm } from "./reused-ids.ts";
+import { jobOfOtherForm } from "./reused-ids.ts";
 
 /** The rows of an entry that may change jobs. Call `finish` after the last change. */
 export interface JobLayer extends Rows {
@@ -28,7 +34,8 @@ export interface JobRules {
 export interface RecordRules {
   readonly defer: typeof defer;
   readonly isOutdated: typeof isOutdated;
-  readonly holderOfOtherForm: typeof holderOfOtherForm;
+  readonly jobOfOtherForm: typeof jobOfOtherForm;
+  readonly dropEarlierProgress: typeof dropEarlierProgress;
   readonly debounceUpkeep: () => DebounceUpkeep;
   /** A failed job keeps the list of its outputs, and a retry opens them again. */
   readonly reopensOutputs: boolean;
@@ -45,7 +52,8 @@ export const jobRulesOfRecords = (rules: RecordRules): JobRules => ({
 export const jobRules: JobRules = jobRulesOfRecords({
   defer,
   isOutdated,
-  holderOfOtherForm,
+  jobOfOtherForm,
+  dropEarlierProgress,
   debounceUpkeep: () => new DebouncedJobs(),
   reopensOutputs: true,
 });

@@ -42,6 +42,7 @@ import {
   newJob,
   type Job,
 } from "./job-record.ts";
+import { stemStart } from "./reused-ids.ts";
 import { StoredJobs, type JobReader } from "./stored-jobs.ts";
 
 export interface Jobs extends JobReader, JobsOfRows {
@@ -122,6 +123,7 @@ export class JobTable extends StoredJobs implements Jobs {
       return void unwatched.remove(key);
     }
     const { token, lane, dueMs, value, contentType } = after;
+    if (id.startsWith(stemStart)) this.stems.set(queue, true);
     order.add(token);
     if (after.state.isTaken === true) order.add(leaseLane + token);
     unwatched.put({ key, value: encodeRecord(after), contentType }, revision);

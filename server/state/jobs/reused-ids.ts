@@ -110,28 +110,33 @@ export function idToAdd(
 const holdsId = ({ id, state }: Pick<Job, "id" | "state">): boolean =>
   id.endsWith("e") || !hasBegun(state);
 
-/**
- * The job in the queue that holds the program's id of a new job, if only one of the two has `idUntil`. That `idUntil` counts for
- * both, so a deployment that adds or removes the option neither doubles nor drops work.
- */
-export function holderOfOtherForm(
-  jobs: JobReader,
-  { queue, id, state }: Pick<Job, "queue" | "id" | "state">,
-): Job | null {
-  if (state.id !== undefined && idForm.test(id)) {
-    const plain = jobs.find(queue, idInKeys(state.id));
-    // kv has made the id of a child or an occurrence, and relies on its value.
-    if (plain === null || (plain.state.parent ?? plain.state.schedule) !== undefined) return null;
-    return holdsId({ id, state: plain.state }) ? plain : null;
-  }
-  if (state.schedule !== undefined) return null;
-  // Most queues have no such job. The table remembers that empty range, so their adds need no hash and no query.
-  const [any] = jobs.idsWith(queue, stemStart);
-  if (any === undefined) return null;
-  const [newest] = jobs.idsWith(queue, stemOf(state.id ?? id));
-  const holder = newest === undefined ? null : jobs.find(queue, newest);
-  return holder?.state.id !== undefined && holdsId(holder) ? holder : null;
+type JobOfId = Pick<Job, "queue" | "id" | "state">;
+
+export const hasIdUntil = ({ id, state }: Pick<Job, "id" | "state">): boolean =>
+  state.id !== undefined && idForm.test(id);
+
+/** kv has made the id of a child or an occurrence, and relies on its value. */
+const isOfProgram = ({ state }: JobOfId): boolean => (state.parent ?? state.schedule) === undefined;
+
+/** The job without `idUntil` that has the program's id `id`. */
+export function plainJobOf(jobs: JobReader, queue: string, id: string): Job | null {
+  const plain = idForm.test(id) ? null : jobs.find(queue, idInKeys(id));
+  return plain !== null && isOfProgram(plain) ? plain : null;
 }
+
+/** The newest job in the queue that has the program's id of a job, if only one of the two has `idUntil`. */
+export function jobOfOtherForm(jobs: JobReader, job: JobOfId): Job | null {
+  const { queue, id, state } = job;
+  if (hasIdUntil(job)) return plainJobOf(jobs, queue, state.id ?? id);
+  if (!isOfProgram(job) || !jobs.mayHaveStems(queue) || idForm.test(id)) return null;
+  const [newest] = jobs.idsWith(queue, stemOf(state.id ?? id));
+  const other = newest === undefined ? null : jobs.find(queue, newest);
+  return other?.state.id === undefined ? null : other;
+}
+
+/** The one `idUntil` counts for both jobs, so a deployment that adds or removes the option neither doubles nor drops work. */
+export const holdsIdOf = (other: Job, added: JobOfId): boolean =>
+  holdsId({ id: (hasIdUntil(added) ? added : other).id, state: other.state });
 
 export function firstIdIn(rows: RowReader, range: KeyRange): string | null {
   // With an effort, the table remembers where the deleted rows are.

@@ -22,6 +22,7 @@ import {
   type Job,
   type QueuedJob,
 } from "./job-record.ts";
+import { stemStart } from "./reused-ids.ts";
 
 export interface JobReader {
   /** `key` is the key of its record, if the caller has it. */
@@ -31,6 +32,8 @@ export interface JobReader {
   has(queue: string, id: string): boolean;
   /** The ids that begin with `prefix`, in their order. */
   idsWith(queue: string, prefix: string): Iterable<string>;
+  /** False if the queue has no job with `idUntil`. */
+  mayHaveStems(queue: string): boolean;
   /** The first `count` tokens of a range. */
   first(queue: string, range: TokenRange, count: number): string[];
   valueOf(job: Job): Uint8Array;
@@ -52,6 +55,8 @@ export class StoredJobs implements JobReader {
   readonly #orders = new Map<string, JobOrder>();
   /** By lane: the jobs that have got an ordinal. The jobs of an overlay are not in the order yet. */
   readonly #placed = new Map<string, QueuedJob[]>();
+  /** By queue: the result of `mayHaveStems`. */
+  protected readonly stems: Map<string, boolean> = new Map();
   #isMigrating: boolean | null = null;
 
   constructor(rows: RowReader) {
@@ -89,6 +94,15 @@ export class StoredJobs implements JobReader {
     const options = { reverse: false, keysOnly: true, indexOnly: true };
     for (const { key } of this.#rows.scan(prefixRange(recordKeyOf(queue, prefix)), options))
       yield key.slice(idAt);
+  }
+
+  /** Most queues have no such job. The table remembers that empty range, so their jobs need no hash and no query. */
+  mayHaveStems(queue: string): boolean {
+    let mayHave = this.stems.get(queue);
+    if (mayHave !== undefined) return mayHave;
+    const [any] = this.idsWith(queue, stemStart);
+    this.stems.set(queue, (mayHave = any !== undefined));
+    return mayHave;
   }
 
   first(queue: string, range: TokenRange, count: number): string[] {

@@ -8,6 +8,7 @@
  * Until the end of the migration, and so during a hold, the same stages also name the keys of each job.
  */
 
+import { progressPrefix } from "../../../client/wire/job-progress.ts";
 import { unreachable } from "../../base/assert.ts";
 import {
   dueKey,
@@ -234,8 +235,10 @@ class JobStages {
     const content = { valueBytes: value.byteLength };
     if (value.byteLength > inlineBytesMax) needs.push(keyNeed(largeValueKeyOf(queue, id), content));
     if (this.#mayHaveKeys) needs.push(keyNeed(jobValueKey(queue, id), content));
-    if (placing?.hasNewId !== true)
+    if (placing?.hasNewId !== true) {
       needs.push(...needsOfId(queue, id), keyNeed(jobDoneKey(queue, id), "keys"));
+      needs.push(needOfProgress(queue, jobStateIn(state).id ?? id));
+    }
     yield needs;
     if (placing?.hasNewId !== true)
       yield* together([this.#siblings({ queue, id }), this.#otherForm({ queue, id }, state)]);
@@ -245,13 +248,20 @@ class JobStages {
     yield* isInJobGroupLane(lane) ? together([place, this.#release(queue, lane, 1)]) : place;
   }
 
-  /** Follows `holderOfOtherForm`. An add may replace the value of that job. */
-  *#otherForm({ queue, id }: NamedJob, state: Uint8Array): Stages {
-    const own = jobStateIn(state).id ?? id;
-    if (isReused(id, state)) return void (yield* this.#find({ queue, id: idInKeys(own) }, "read"));
-    const range = prefixRange(recordKeyOf(queue, stemOf(own)));
+  /** Follows `jobOfOtherForm`. An add may replace the value of that job, and the end of a job may release it. */
+  *#otherForm({ queue: place, id }: NamedJob, state: Uint8Array): Stages {
+    const [queue, own] = [originOfFailed(place) ?? place, jobStateIn(state).id ?? id];
+    if (isReused(id, state)) {
+      const plain = idInKeys(own);
+      const done = keyNeed(jobDoneKey(queue, plain), "keys");
+      yield [...needsOfId(queue, plain), done, needOfProgress(queue, own)];
+      return void (yield* this.#move({ queue, id: plain }, 0));
+    }
     const ofAll = prefixRange(recordKeyOf(queue, stemStart));
-    yield [rangeNeed(ofAll, 1, "read"), rangeNeed(range, 1, "read")];
+    yield [rangeNeed(ofAll, 1, "read")];
+    if (firstKeysIn(this.#rows, ofAll, 1).length === 0) return;
+    const range = prefixRange(recordKeyOf(queue, stemOf(own)));
+    yield [rangeNeed(range, 1, "read"), needOfProgress(queue, own)];
     for (const key of firstKeysIn(this.#rows, range, 1))
       yield* this.#siblings({ queue, id: reusedIdIn(key) ?? "" });
   }
@@ -286,10 +296,11 @@ class JobStages {
   *#move(job: NamedJob, share = 1, use: KeyNeed["use"] = grownRow): Search<JobState | null> {
     const found = yield* this.#find(job, use);
     if (found === null) return null;
-    const [{ queue }, { token, state }] = [job, found];
+    const [{ queue }, { token, state, stateBytes }] = [job, found];
     const stages = [this.#place(queue, token)];
     if (state.isTaken === true) stages.push(this.#place(queue, leaseLane + token));
-    if (state.id !== undefined && share > 0) stages.push(this.#siblings(job));
+    if ((state.id ?? state.failure) !== undefined && share > 0)
+      stages.push(this.#siblings(job), this.#otherForm(job, stateBytes));
     if (state.group !== undefined && share > 0)
       stages.push(this.#release(queue, laneOfJobGroup(state.group), share));
     yield* together(stages);
@@ -528,6 +539,9 @@ const needsOfId = (queue: string, id: string): PlainNeed[] =>
     keyNeed(recordKeyOf(each, id), "read"),
     keyNeed(jobValueKey(each, id), "keys"),
   ]);
+
+const needOfProgress = (queue: string, id: string): PlainNeed =>
+  keyNeed(progressPrefix(queue) + id, "read");
 
 const needsOfSteps = (queue: string, id: string): PlainNeed[] => [
   rangeNeed(rangeOfPages(queue, id), pagesMax, "delete"),

@@ -1,7 +1,8 @@
-/** One id with several jobs: which job `get` means, and a deployment that adds or removes `idUntil`. */
+/** One id with several jobs: which job `get` and the progress mean, and a deployment that adds or removes `idUntil`. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { progressType } from "../../../../client/wire/job-progress.ts";
 import { JobScene, testScene, type JobJson } from "./job-scene.ts";
 
 type Until = "taken" | "ended" | undefined;
@@ -60,6 +61,105 @@ for (const [before, after] of deployments) {
     }
   });
 }
+
+for (const [before, after] of [deployments[0], deployments[2]]) {
+  /** The job `old` runs, and the job `new` has been passed over by a take. */
+  const testDeployment = (
+    name: string,
+    run: (scene: JobScene, oldPath: string, id: string) => Promise<void>,
+  ) =>
+    test(`${name} if idUntil changes from ${before} to ${after}`, async () => {
+      for (const id of ids) {
+        const scene = new JobScene();
+        await scene.add("q", "old", { id, idUntil: before, keepId: 0 });
+        const old = await scene.take("q");
+        await scene.add("q", "new", { id, idUntil: after, keepId: 0 });
+        assert.is(await scene.take("q"), null);
+        await run(scene, `q/${String(old?.["token"])}`, id);
+      }
+    });
+
+  testDeployment("a job waits for the running job of its id", async (scene, old) => {
+    await scene.ok("DELETE", old);
+    assert.equal(await values(scene), ["new"]);
+  });
+
+  testDeployment("a job waits for an older job that has returned", async (scene, old) => {
+    await scene.ok("POST", `${old}/back`, { delay: "1s" });
+    assert.is(await scene.take("q"), null);
+    scene.store.timeMs += 1_000;
+    assert.equal(await values(scene), ["old", "new"]);
+  });
+
+  testDeployment("old code replaces the waiting value", async (scene, old, id) => {
+    assert.is((await add(scene, "newest", before, id))["added"], false);
+    await scene.ok("DELETE", old);
+    assert.equal(await values(scene), ["newest"]);
+  });
+
+  for (const hasRun of [false, true])
+    testDeployment(
+      `no retry follows a job that ${hasRun ? "ran" : "waits"}`,
+      async (scene, old) => {
+        await scene.ok("POST", `${old}/back`, { retry: false });
+        const ran = hasRun ? await values(scene) : [];
+        await scene.ok("POST", "q/retry", {});
+        assert.equal([...ran, ...(await values(scene))], ["new"]);
+      },
+    );
+
+  testScene(`a failed job with ${before} is outdated by a job with ${after}`, async (scene) => {
+    await add(scene, "old", before);
+    await failNext(scene);
+    await add(scene, "new", after);
+    await values(scene);
+    await scene.ok("POST", "q/retry", {});
+    assert.equal(await values(scene), []);
+  });
+}
+
+const putProgress = (scene: JobScene, id: string, contentType = progressType) =>
+  scene.ok("PUT", `/v1/kv/q/progress/${id}`, { done: 100 }, { "content-type": contentType });
+
+const hasProgress = (scene: JobScene, id: string) => scene.keys.has(`q/progress/${id}`);
+
+for (const idUntil of [undefined, "ended", "taken"] as const)
+  testScene(`a new job with ${idUntil} has no progress of an earlier job`, async (scene) => {
+    for (const id of ids) {
+      await scene.add("q", "old", { id, idUntil, keepId: 0 });
+      await putProgress(scene, id);
+      await add(scene, "duplicate", idUntil, id);
+      await values(scene);
+      assert.ok(hasProgress(scene, id));
+      await scene.add("q", "new", { id, idUntil, delay: "1h" });
+      assert.not.ok(hasProgress(scene, id));
+    }
+  });
+
+for (const [before, after] of [deployments[0], deployments[2], ["taken", "taken"]] as const)
+  testScene(
+    `a job with ${before} has its progress until one with ${after} is next`,
+    async (scene) => {
+      await add(scene, "old", before);
+      const old = await scene.take("q");
+      await putProgress(scene, "page");
+      await scene.add("q", "new", { id: "page", idUntil: after, delay: "1h" });
+      assert.ok(hasProgress(scene, "page"));
+      await finish(scene, old);
+      assert.not.ok(hasProgress(scene, "page"));
+    },
+  );
+
+test("an add keeps a key of the program, and an entry of 2.0.0 keeps the progress", async () => {
+  for (const [scene, contentType] of [
+    [new JobScene(), "application/json"],
+    [new JobScene({ featuresOf: "2.0.0" }), progressType],
+  ] as const) {
+    await putProgress(scene, "page", contentType);
+    await add(scene, "new", undefined);
+    assert.ok(hasProgress(scene, "page"));
+  }
+});
 
 test("entries of 2.0.0 add a job with and a job without idUntil, as that version does", async () => {
   const scene = new JobScene({ featuresOf: "2.0.0" });
