@@ -4,6 +4,7 @@
  * `update` have these guards:
  *
  * 1. The asynchronous context tells which function has made a write. The client rejects that write before it is sent.
+ *    A batch of the program has the context of the call that starts it. Nothing shows for which request it writes.
  * 2. A browser has no such context, a queue of the program may lose it, and a second client may not know its cluster. So a
  *    function is also *watched*. If this program writes its keys during a run, the next run begins after a *quiet time*. Another
  *    writer would write in that time too, or miss the run. If the writes come only during the runs, the repeats end.
@@ -85,7 +86,7 @@ export function checkWrites(home: KeyHome, writes: readonly KeyWrite[]): void {
     for (const write of writes) {
       const key = reads.keyChangedBy(write);
       if (key === undefined) continue;
-      const detail = `${terms.subject} has read ${JSON.stringify(key)}, and would conflict with this write of its own function; ${terms.remedy}`;
+      const detail = `${terms.subject} has read ${JSON.stringify(key)}, and would conflict with this write of its own function; ${terms.remedy}. If a shared batcher or queue has sent the write for another request, wrap its function in \`AsyncLocalStorage.bind\` at startup`;
       throw new KvError("bad_request", detail, { field: "key", key, outcome: "not_applied" });
     }
   }

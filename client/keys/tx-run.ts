@@ -9,7 +9,7 @@ import {
   type Condition,
   type Transaction,
 } from "./transaction.ts";
-import { changesUnder, TxOverwrites } from "./tx-overwrites.ts";
+import { changesUnder, TxOverwrites, type Read } from "./tx-overwrites.ts";
 import { readsMax, TxReads, type NewTransaction, type ReadTerms } from "./tx-reads.ts";
 import { Tx } from "./tx.ts";
 
@@ -60,7 +60,9 @@ export class TxRun {
   async call(act: (tx: Tx) => unknown): Promise<{ readonly result: unknown } | null> {
     const tx = new Tx(this);
     try {
-      const result = await this.#ownWrites.during(this.reads, () => act(tx));
+      const result = await this.#ownWrites.during(this.reads, () =>
+        this.overwrites.during(() => act(tx)),
+      );
       if (this.#failure !== null) throw this.#failure.error;
       if (this.#openReads > 0)
         throw badArgument(
@@ -148,16 +150,18 @@ export class TxRun {
     }
   }
 
-  reading<R>(read: () => Promise<R>): Promise<R> {
+  reading<R>(work: (read: Read) => Promise<R>): Promise<R> {
     const result = (async () => {
       this.#checkOpen();
       this.#openReads++;
+      const read = this.overwrites.beginRead();
       try {
-        return await read();
+        return await work(read);
       } catch (error) {
         throw this.#fail(error);
       } finally {
         this.#openReads--;
+        this.overwrites.endRead(read);
       }
     })();
     // While the run lasts, `call` reports the error.

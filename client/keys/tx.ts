@@ -103,11 +103,11 @@ export class Tx {
 
   /** Resolves to the value, or to undefined. It sees the puts and deletes of this transaction. */
   get<T>(store: StoreInTx<T>, key: string): Promise<T | undefined> {
-    return this.#run.reading(async () => {
+    return this.#run.reading(async (read) => {
       const { keyOf, decode } = this.#storeOf(store);
       const whole = keyOf(key);
       const { writes, overwrites } = this.#run;
-      overwrites.noteRead(whole, writes);
+      overwrites.noteRead(read, whole, writes);
       const own = writes.findLast((operation) => changes(operation, whole));
       if (own?.op === "delete") return undefined;
       if (own?.op === "put") return decode(whole, bytesOf(own.value));
@@ -123,7 +123,7 @@ export class Tx {
     source: ListInTx<Item, Query>,
     query = {} as NotInferred<Query & TxListOptions>,
   ): Promise<Item[]> {
-    return this.#run.reading(async () => {
+    return this.#run.reading(async (read) => {
       if (typeof (source as Partial<typeof source> | null)?.[listingOfTx] !== "function")
         throw wrongUse("`list` takes a store or an index, as in `tx.list(users)`", "store");
       const listing = source[listingOfTx](query);
@@ -135,7 +135,7 @@ export class Tx {
       const items: Item[] = [];
       const list = (each: TxListing) => this.#run.reads.list(each, limit);
       for (const entry of await (listing.entries?.(list) ?? list(listing))) {
-        this.#run.overwrites.noteRead(entry.key, []);
+        this.#run.overwrites.noteRead(read, entry.key, []);
         const item = await listing.itemOf(entry);
         if (item !== null) items.push(item);
       }
@@ -145,7 +145,7 @@ export class Tx {
 
   /**
    * A key that the transaction has read keeps the stored parts that the schema hides, as in `update`. Throws `bad_request` for a
-   * second put of a key that was read twice before the first put, and not since.
+   * put that may undo another write of the function, as if two parallel parts change one key.
    */
   put<T>(
     store: StoreInTx<T>,

@@ -7,11 +7,17 @@ export interface CallContext {
 export interface ContextVariable<T> {
   run<R>(value: T, work: () => R): R;
   getStore(): T | undefined;
+  /** Within `run`, sets the value for the running code, its callers and what they await next. Some runtimes ignore it. */
+  enter(value: T): void;
+}
+
+interface Storage<T> extends Omit<ContextVariable<T>, "enter"> {
+  enterWith(value: T): void;
 }
 
 interface AsyncHooks {
   readonly AsyncResource: new (type: string) => CallContext;
-  readonly AsyncLocalStorage: new <T>() => ContextVariable<T>;
+  readonly AsyncLocalStorage: new <T>() => Storage<T>;
 }
 
 interface Runtime {
@@ -41,7 +47,7 @@ export const runIn = <T>(context: CallContext, work: () => T): T =>
 
 /** An `AsyncLocalStorage`. In a browser, the value lasts only until `work` awaits something. */
 export function contextVariable<T>(): ContextVariable<T> {
-  let storage: ContextVariable<T> | undefined;
+  let storage: Storage<T> | undefined;
   let present: T | undefined;
   return {
     run(value, work) {
@@ -57,5 +63,12 @@ export function contextVariable<T>(): ContextVariable<T> {
       }
     },
     getStore: () => storage?.getStore() ?? present,
+    enter(value) {
+      try {
+        storage?.enterWith(value);
+      } catch {
+        // Cloudflare Workers have `run`, but no `enterWith`.
+      }
+    },
   };
 }

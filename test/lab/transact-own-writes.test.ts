@@ -17,6 +17,7 @@ import { object } from "../../client/objects/object.ts";
 import { simulate, type Lab } from "../../lab/simulate.ts";
 import { startWorker, story, taken } from "./job-scene.ts";
 import { elsewhere, rejection, relayedClient } from "./relayed-client.ts";
+import { checkDrawn, checkTable } from "./transact-programs.ts";
 
 type Act = (tx: Tx) => unknown;
 
@@ -86,6 +87,10 @@ for (const [name, way] of Object.entries(ways)) {
       assert.is(await valueAt(lab.kv, "a"), expected, String(act));
     }
   });
+
+  story(`in a ${name}, pools and staggered parts lose no update`, (lab) =>
+    checkTable(lab, way, true),
+  );
 
   story(`in a ${name}, a write past \`tx\` to a key that it has read is not sent`, async (lab) => {
     const { kv } = lab;
@@ -207,6 +212,36 @@ for (const way of ["step", "commit"])
     assert.equal([reported, warnings.length], [["conflict 1", "conflict 2", "conflict 3"], 1]);
     assert.match(warnings.join(), /in a job of q, .* runs again.*`onRepeat`/);
   });
+
+story("drawn programs lose no update", (lab) => checkDrawn(lab, 150, true));
+
+story("a shared batcher is no part of the function that starts it, if it is bound", async (lab) => {
+  const n = numbersOf(lab.kv);
+  const flush = (keys: string[]) => Promise.all(keys.map((key) => n.incr(key)));
+  /** As in DataLoader, the first call schedules the batch, which thus has the context of that call. */
+  const runWith = async (send: typeof flush) => {
+    let batch: { keys: string[]; sent: Promise<unknown> } | undefined;
+    const count = (key: string) => {
+      const keys: string[] = batch?.keys ?? [];
+      keys.push(key);
+      batch ??= { keys, sent: lab.sleep(1).then(() => ((batch = undefined), send(keys))) };
+      return batch.sent;
+    };
+    let other: Promise<unknown> | undefined;
+    await lab.kv.transact(async (tx) => {
+      const a = await tx.get(n, "a");
+      const own = count("visits");
+      other ??= elsewhere(() => count("a"));
+      await Promise.allSettled([own, other]);
+      tx.put(n, "b", a ?? 0);
+    });
+    return other;
+  };
+  await assertRefused(runWith(flush), /has read "n\/a".*batcher.*`AsyncLocalStorage.bind`/);
+  assert.is(await valueAt(lab.kv, "a"), undefined);
+  await runWith(AsyncLocalStorage.bind(flush));
+  assert.equal([await valueAt(lab.kv, "a"), await valueAt(lab.kv, "b")], [1, 1]);
+});
 
 const putOfA = { op: "put", key: "a", value: 6 } as const;
 

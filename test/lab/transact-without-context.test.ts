@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { json, type Client } from "../../client/client.ts";
 import { story } from "./job-scene.ts";
 import { rejection } from "./relayed-client.ts";
+import { checkDrawn, checkTable } from "./transact-programs.ts";
 
 const builtIn = process.getBuiltinModule.bind(process);
 const withoutHooks = (name: string) => (name === "node:async_hooks" ? undefined : builtIn(name));
@@ -70,6 +71,11 @@ story("parallel transactions of one client all commit", async (lab) => {
     });
   });
   assert.is((await n.get("a"))?.value, 100);
+});
+
+story("parallel parts lose no update", async (lab) => {
+  await checkTable(lab, ({ kv }, act) => kv.transact(act), false);
+  await checkDrawn(lab, 60, false);
 });
 
 test.run();
