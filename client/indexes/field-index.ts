@@ -25,7 +25,6 @@ import {
   revisionProperties,
   type ListSource,
   type Page,
-  type PageOptions,
   type RowFilter,
 } from "../keys/listing.ts";
 import { plainView } from "../keys/transaction.ts";
@@ -58,8 +57,14 @@ import {
 import type { GivenSelection, IndexDefinition } from "./index-parameters.ts";
 import { mergedEntries, mergedPages, type MergeOrder } from "./merged-pages.ts";
 import { filterOfRepeats } from "./repeated-keys.ts";
-import type { Speller } from "./spellings.ts";
-import { coveredEntries, firstMismatch, type FieldCheck } from "./stored-fields.ts";
+import type { Speller, UnfitFields } from "./spellings.ts";
+import {
+  coveredEntries,
+  firstMismatch,
+  hasField,
+  indexedJsonIn,
+  type FieldCheck,
+} from "./stored-fields.ts";
 
 export interface IndexStatus extends IndexDefinition {
   /** `incomplete`: a shard lacks the index, because `create` or `drop` was interrupted. Repeat either. */
@@ -133,14 +138,12 @@ export function indexPortOf(client: object): IndexPort {
   throw badArgument(`the client of this store has no indexes; ${advice}`, "client");
 }
 
-interface ClientDefinition extends IndexDefinition {
+interface ClientDefinition extends IndexDefinition, UnfitFields {
   readonly isOfObjects?: boolean;
   /** Undefined if reads return all fields as they are stored. */
   readonly check: FieldCheck | undefined;
   /** Undefined if writes store all fields as they are given. */
   readonly speller?: Speller | undefined;
-  /** A field that is an array, but lacks `[]`. */
-  readonly bareArray?: string | undefined;
 }
 
 /** Null leaves the entry out. */
@@ -149,8 +152,8 @@ type IndexView<Item> = (entry: Entry, options: CallOptions) => Item | Promise<It
 /** The pause between two looks at a build doubles from the first time to the second. */
 const [buildPauseMsMin, buildPauseMsMax] = [10, 1_000];
 
-/** A search for a sample (`spellings.ts`) reads at most this many keys. */
-const sampleKeysMax = 100;
+/** A search for a sample (`spellings.ts`) reads this many keys before it asks whether an index of an array has entries. */
+const firstSampleKeys = 100;
 
 /** A query rejects with `not_found` if the index does not exist, and with `conflict` if it is not ready. */
 export class FieldIndex<Item, Values extends readonly unknown[] = readonly FieldValue[]> {
@@ -171,7 +174,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
    * If a stored key blocks the build, it rejects with `duplicate`, `too_large` or `bad_request`. Correct the key, and call it again as admin.
    *
    * Before it creates an index, it reads all keys. If one stores a field otherwise than it is read, it rejects with `conflict`,
-   * and names the `migrateAll` that repairs the keys.
+   * and names the `migrateAll` that repairs the keys. If neither the schema nor a key has a field, it rejects with `bad_request`.
    */
   async create(options: IndexCreateOptions = {}): Promise<{ readonly created: boolean }> {
     const { wait, signal } = checkOptions("index.create", options);
@@ -204,7 +207,13 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
       this.#definition,
       call,
     );
-    const error = await firstMismatch(entries, (entry) => check(entry, call));
+    // A schema may hide a field that another program stores.
+    let unknown = this.#definition.undeclared ?? [];
+    const mismatch = await firstMismatch(entries, (entry) => {
+      unknown = unknown.filter((field) => !hasField(indexedJsonIn(entry.value), field));
+      return check(entry, call);
+    });
+    const error = mismatch ?? (unknown[0] === undefined ? null : unknownFieldError(unknown[0]));
     // Another process may have created the index meanwhile.
     if (error !== null && !(await exists())) throw error;
   }
@@ -245,6 +254,10 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
   /** Resolves to undefined if the index does not exist, or if the token may not read its whole prefix. */
   async status(options: CallOptions = {}): Promise<IndexStatus | undefined> {
     checkOptions("index.status", options);
+    return this.#status(options);
+  }
+
+  async #status(options: RecencyOptions): Promise<IndexStatus | undefined> {
     const { prefix, fields, flat, unique = false } = this.#definition;
     const path = `/v1/indexes${queryText({ prefix })}`;
     const reply = await this.#port.read({ path }, options);
@@ -384,11 +397,42 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
 
   /** The query in each spelling of its `equals`. */
   async #spelled(query: GivenQuery): Promise<GivenQuery[]> {
-    const firstPages = (page: PageOptions) =>
-      this.#port.keys.list({ ...page, ...recencyOf(query), limit: sampleKeysMax });
-    const stored = () => coveredEntries(firstPages, this.#definition, {});
+    const stored = (equals: readonly FieldValue[]) => this.#samples(equals, recencyOf(query));
     const selections = (await this.#definition.speller?.(query, stored)) ?? [{}];
     return selections.map((selection) => ({ ...query, ...selection }));
+  }
+
+  /** See `SampleSource`. Null sorts first, so the last entry has a value in the next field if any entry has one. */
+  async *#samples(
+    equals: readonly FieldValue[],
+    read: RecencyOptions,
+  ): AsyncGenerator<Entry, void> {
+    const left = this.#definition.fields.slice(equals.length);
+    if (left.some((field) => field.includes("[]"))) return yield* this.#samplesOfKeys(read);
+    for (const limit of [1, Infinity]) {
+      const options = this.#pageOptions({ ...read, limit, reverse: true });
+      let isEmpty = true;
+      for await (const { rows } of this.#port.keys.list(options, this.#source({ equals }))) {
+        for (const entry of rows.map(entryOfJson)) {
+          isEmpty = false;
+          yield entry;
+          if (left[0] !== undefined && !hasField(indexedJsonIn(entry.value), left[0])) return;
+        }
+      }
+      if (isEmpty) return;
+    }
+  }
+
+  /** An index of an array lists nothing without an element. */
+  async *#samplesOfKeys(read: RecencyOptions): AsyncGenerator<Entry, void> {
+    const entries = (limit: number) =>
+      coveredEntries(
+        (page) => this.#port.keys.list({ ...page, ...read, limit }),
+        this.#definition,
+        {},
+      );
+    yield* entries(firstSampleKeys);
+    if ((await this.#status(read))?.entries) yield* entries(Infinity);
   }
 
   #orderOf({ equals = [], reverse = false }: GivenQuery): MergeOrder {
@@ -411,6 +455,15 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     const cursor = query.cursor ?? undefined;
     return { path: "/v1/indexes/rows", parameters: { ...selection, cursor } };
   }
+}
+
+function unknownFieldError(field: string): KvError {
+  const advice =
+    "correct its spelling, add it to the schema, or create the index through kv.typed(json(), prefix)";
+  return badArgument(
+    `neither the schema nor a stored value has the field \`${field}\`; ${advice}`,
+    "fields",
+  );
 }
 
 function throwIfBlocked(

@@ -4,7 +4,7 @@
  * store it. A query finds both (`merged-pages.ts`).
  *
  * A *probe* writes and reads one field. It uses the schema of that field. If that is unknown, as with a function or a codec of the
- * program, it replaces the field in a stored value, its *sample*.
+ * program, it replaces the field in a stored value, its *sample*. If no key has the field, a query has nothing to miss.
  *
  * A spelling counts only if it means the given value. So a fallback, a default or a derived field never leads to another key.
  */
@@ -23,15 +23,19 @@ import { isSchema } from "../values/schema.ts";
 import { parseExactJson, parseJson, stringifyJson } from "../wire/users-json.ts";
 import type { FieldValue } from "./field-types.ts";
 import type { GivenSelection, IndexDefinition } from "./index-parameters.ts";
+import { hasField } from "./stored-fields.ts";
 
 /**
- * Gets a selection whose types are checked, and some stored values. Returns the selection in each combination of its spellings, the
+ * Gets a selection whose types are checked, and a source of samples. Returns the selection in each combination of its spellings, the
  * given one first. Rejects with `bad_request` if a value is ambiguous.
  */
 export type Speller = (
   selection: GivenSelection,
-  stored: () => AsyncIterable<Entry>,
+  stored: SampleSource,
 ) => Promise<GivenSelection[]>;
+
+/** Yields stored values. If a key has these values in its first fields and a value in the next field, it yields such a key. */
+export type SampleSource = (equals: readonly FieldValue[]) => AsyncIterable<Entry>;
 
 /** Both functions return undefined if the schema rejects their argument. */
 interface Probe {
@@ -48,29 +52,34 @@ export function spellerOf(
   if (made !== undefined && made.schema === undefined) return undefined;
   return async (selection, stored) => {
     const conversion = made?.schema ? schemaConversion(made.schema, {}) : codecConversion(codec);
-    const formsAt = async (at: number, given: unknown, option: string): Promise<FieldValue[]> => {
-      const field = fields[at];
+    let spellings: FieldValue[][] = [[]];
+    const formsOf = async (given: unknown, option: string): Promise<FieldValue[]> => {
+      const field = fields[spellings[0]?.length ?? 0];
       // Null stands for a missing field, and never for its default.
       if (field === undefined || given === undefined || given === null) return [];
-      const probes = await probesOf(conversion, field, stored);
+      const entries = async function* (...next: FieldValue[]) {
+        for (const first of spellings) yield* stored([...first, ...next]);
+      };
+      const probes = await probesOf(conversion, field, {
+        entries,
+        asked: option === "equals" ? given : null,
+      });
       const forms = probes.map((probe) => checkedFormOf(probe, given, { field, option }));
       return forms.filter((form) => form !== undefined).filter((form) => form !== null || !unique);
     };
-    const equals = (selection.equals ?? []) as readonly FieldValue[];
+    for (const given of (selection.equals ?? []) as readonly FieldValue[]) {
+      const forms = [...new Set([given, ...(await formsOf(given, "equals"))])];
+      spellings = spellings.flatMap((first) => forms.map((form) => [...first, form]));
+    }
     const boundOf = async (name: "start" | "end" | "startsWith"): Promise<unknown> => {
       const given = selection[name];
-      const [form] = await formsAt(equals.length, given, name);
+      const [form] = await formsOf(given, name);
       // As text, an instant with a zone or without milliseconds sorts at the wrong place.
       return isDateText(given) && isDateText(form) && !form.startsWith(given) ? form : given;
     };
     // It stays as it is given, and is only checked.
     await boundOf("startsWith");
     const bounds = { start: await boundOf("start"), end: await boundOf("end") };
-    let spellings: FieldValue[][] = [[]];
-    for (const [at, given] of equals.entries()) {
-      const forms = [...new Set([given, ...(await formsAt(at, given, "equals"))])];
-      spellings = spellings.flatMap((first) => forms.map((form) => [...first, form]));
-    }
     return spellings.map((each) => ({ ...bounds, equals: each }));
   };
 }
@@ -124,30 +133,54 @@ function isAmbiguous(probe: Probe, given: unknown, form: unknown): boolean {
 
 const pathOf = (field: string): Path => field.replace("[]", ".[]").split(".");
 
-/** A field that the schema makes an array, but that lacks `[]`. An index would have null for it in every key. */
-export function arrayWithoutMark(
-  codec: Codec<unknown>,
-  fields: readonly string[],
-): string | undefined {
+/** The fields of an index that do not fit the schema. */
+export interface UnfitFields {
+  /** A field that is an array, but lacks `[]`. An index would have null for it in every key. */
+  readonly bareArray?: string | undefined;
+  /** The fields that no write through the schema can store. */
+  readonly undeclared?: readonly string[];
+}
+
+export function unfitFieldsOf(codec: Codec<unknown>, fields: readonly string[]): UnfitFields {
   const schema = jsonArgumentsOf(codec)?.schema;
-  if (!isSchema(schema)) return undefined;
-  return fields.find((field) => schemasAt(schema, [...pathOf(field), "[]"])?.length);
+  if (!isSchema(schema)) return {};
+  return {
+    bareArray: fields.find((field) => schemasAt(schema, [...pathOf(field), "[]"])?.length),
+    undeclared: fields.filter((field) => schemasAt(schema, pathOf(field))?.length === 0),
+  };
+}
+
+interface SampleSearch {
+  /** Yields stored values. With an argument, it yields those that have this value in the field. */
+  readonly entries: (...value: FieldValue[]) => AsyncIterable<Entry>;
+  /** The value of an equality, or null for a bound. */
+  readonly asked: unknown;
 }
 
 async function probesOf(
   conversion: Conversion<unknown>,
   field: string,
-  stored: () => AsyncIterable<Entry>,
+  { entries, asked }: SampleSearch,
 ): Promise<Probe[]> {
   const path = pathOf(field);
   const schemas = isSchema(conversion.reader) ? schemasAt(conversion.reader, path) : null;
   if (schemas !== null) return schemas.map((each) => probeOf(schemaConversion(each, {}), []));
   const reader = conversion.reader as object;
   const known = samples.get(reader) ?? new Map<string, Sample>();
-  const sample = known.get(field) ?? (await sampleAmong(stored(), conversion, path));
+  const sample = known.get(field) ?? (await sampleAmong(entries(), conversion, field));
   if (sample === undefined) return [];
+  const probes = [probeOf(conversion, path, sample)];
+  if (!hasField(sample.json, field)) return probes;
   samples.set(reader, known.set(field, sample));
-  return [probeOf(conversion, path, sample)];
+  if (typeof asked !== "string" || probes[0]?.write(asked) !== undefined) return probes;
+  // The other fields of the sample may reject the text, as a country rejects a foreign postal code. So try the likely matches.
+  const text = asked.trim();
+  for (const likely of new Set([text, text.toLowerCase(), text.toUpperCase()])) {
+    const match =
+      likely === asked ? undefined : await sampleAmong(entries(likely), conversion, field);
+    if (match !== undefined) probes.push(probeOf(conversion, path, match));
+  }
+  return probes;
 }
 
 interface Sample {
@@ -162,7 +195,7 @@ const samples = new WeakMap<object, Map<string, Sample>>();
 async function sampleAmong(
   entries: AsyncIterable<Entry>,
   conversion: Conversion<unknown>,
-  path: Path,
+  field: string,
 ): Promise<Sample | undefined> {
   let withoutField: Sample | undefined;
   for await (const { value: bytes } of entries) {
@@ -172,8 +205,8 @@ async function sampleAmong(
       value: conversion.decode(bytes).value,
     }))?.value;
     if (sample === undefined) continue;
-    if (partAt(sample.json, path) !== undefined) return sample;
-    if (partAt(sample.json, path.slice(0, -1)) !== undefined) withoutField ??= sample;
+    if (hasField(sample.json, field)) return sample;
+    withoutField ??= sample;
   }
   return withoutField;
 }

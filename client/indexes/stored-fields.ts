@@ -84,6 +84,10 @@ export function indexedAt(whole: unknown, field: string): FieldValue {
   return [...new Set(elements.map((each) => JSON.stringify(each)))].sort().join();
 }
 
+/** Whether an index has another value than null, or an element, for the field. */
+export const hasField = (whole: unknown, field: string): boolean =>
+  indexedAt(whole, field) !== indexedAt({}, field);
+
 function indexedFormOf(part: unknown): FieldValue {
   if (typeof part === "bigint") return Number(part);
   const isIndexed = typeof part === "string" || typeof part === "boolean" || Number.isFinite(part);

@@ -1,10 +1,12 @@
-/** Looks into the schemas of Zod, Zod Mini, Valibot and ArkType, because a Standard Schema can only validate a whole value. */
+/** Looks into the schemas of Zod 3 and 4, Zod Mini, Valibot and ArkType, because a Standard Schema can only validate a whole value. */
 
 import { attempt } from "./attempt.ts";
 import type { StandardSchema } from "./schema.ts";
 
 export interface SchemaParts {
   readonly fields?: Readonly<Record<string, StandardSchema>> | undefined;
+  /** Whether the schema also keeps fields that are not in `fields`. */
+  readonly isOpen?: boolean | undefined;
   readonly element?: StandardSchema | undefined;
   /** The branches of a union, or the one schema within `optional`, `default` and the like. */
   readonly options?: readonly StandardSchema[] | undefined;
@@ -14,6 +16,7 @@ export interface SchemaParts {
 
 interface ZodDefinition {
   readonly shape?: SchemaParts["fields"];
+  readonly catchall?: { readonly _zod: { readonly def: { readonly type: string } } };
   readonly element?: StandardSchema;
   readonly options?: readonly StandardSchema[];
   readonly innerType?: StandardSchema;
@@ -21,11 +24,39 @@ interface ZodDefinition {
   readonly checks?: readonly { readonly _zod: { readonly def: { readonly check: string } } }[];
 }
 
-function partsOfZod({ _zod }: { readonly _zod?: { readonly def: ZodDefinition } }): SchemaParts {
-  const { shape, element, options, innerType, getter, checks } = _zod?.def ?? {};
+interface Zod3Definition extends Pick<ZodDefinition, "options" | "innerType"> {
+  readonly typeName: string;
+  readonly shape?: () => SchemaParts["fields"];
+  readonly unknownKeys?: string;
+  readonly catchall?: { readonly _def: Zod3Definition };
+  readonly type?: StandardSchema;
+  readonly schema?: StandardSchema;
+  readonly effect?: { readonly type: string };
+}
+
+interface ZodSchema {
+  readonly _zod?: { readonly def: ZodDefinition };
+  readonly _def: Zod3Definition;
+}
+
+function partsOfZod(schema: ZodSchema): SchemaParts {
+  if (schema._zod === undefined) return partsOfZod3(schema._def);
+  const { shape, catchall, element, options, innerType, getter, checks } = schema._zod.def;
   const inner = innerType ?? getter?.();
+  const isOpen = catchall !== undefined && catchall._zod.def.type !== "never";
   const rewrites = checks?.some((each) => each._zod.def.check === "overwrite");
-  return { fields: shape, element, options: inner ? [inner] : options, rewrites };
+  return { fields: shape, isOpen, element, options: inner ? [inner] : options, rewrites };
+}
+
+function partsOfZod3(definition: Zod3Definition): SchemaParts {
+  const { typeName, shape, unknownKeys, catchall, type, options, innerType, effect } = definition;
+  const inner = effect?.type === "refinement" ? definition.schema : innerType;
+  return {
+    fields: shape?.(),
+    isOpen: unknownKeys === "passthrough" || catchall?._def.typeName !== "ZodNever",
+    element: typeName === "ZodArray" ? type : undefined,
+    options: inner ? [inner] : options,
+  };
 }
 
 interface ValibotSchema extends Pick<SchemaParts, "options"> {
@@ -38,6 +69,7 @@ interface ValibotSchema extends Pick<SchemaParts, "options"> {
 
 const partsOfValibot = ({ type, entries, item, wrapped, options, pipe }: ValibotSchema) => ({
   fields: entries,
+  isOpen: type !== "object" && type !== "strict_object",
   element: item,
   // The `options` of an enum are values.
   options: wrapped ? [wrapped] : type === "union" || type === "variant" ? options : undefined,
@@ -46,6 +78,7 @@ const partsOfValibot = ({ type, entries, item, wrapped, options, pipe }: Valibot
 
 interface ArkSchema extends StandardSchema {
   readonly props: readonly { readonly key: PropertyKey; readonly value: StandardSchema }[];
+  readonly json: { readonly undeclared?: string; readonly index?: unknown };
   extract(definition: string): ArkSchema;
   extends(definition: string): boolean;
   get(index: number): StandardSchema;
@@ -56,7 +89,10 @@ function partsOfArk(schema: ArkSchema): SchemaParts {
   const object = schema.extract("object");
   if (object.extends("never")) return {};
   if (object.extends("Array")) return { element: object.get(0) };
-  return { fields: Object.fromEntries(object.props.map(({ key, value }) => [key, value])) };
+  return {
+    fields: Object.fromEntries(object.props.map(({ key, value }) => [key, value])),
+    isOpen: object.json.undeclared === undefined || object.json.index !== undefined,
+  };
 }
 
 const partsByVendor = new Map<string, (schema: never) => SchemaParts>([
@@ -87,7 +123,7 @@ export function schemasAt(
 ): StandardSchema[] | null {
   const [name, ...rest] = path;
   if (name === undefined) return [schema];
-  const { fields, element, options, rewrites } = partsOfSchema(schema);
+  const { fields, isOpen, element, options, rewrites } = partsOfSchema(schema);
   if (rewrites === true) return null;
   if (options !== undefined) {
     const found = options.map((each) => schemasAt(each, path));
@@ -95,5 +131,6 @@ export function schemasAt(
   }
   if (name === "[]") return element === undefined ? null : schemasAt(element, rest);
   if (fields === undefined) return null;
-  return Object.hasOwn(fields, name) ? schemasAt(fields[name] as StandardSchema, rest) : [];
+  if (Object.hasOwn(fields, name)) return schemasAt(fields[name] as StandardSchema, rest);
+  return isOpen === true ? null : [];
 }

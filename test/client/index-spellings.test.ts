@@ -6,6 +6,7 @@ import * as assert from "uvu/assert";
 import * as v from "valibot";
 import { z } from "zod";
 import * as mini from "zod/mini";
+import { z as z3 } from "zod/v3";
 import { json, type Client, type Codec, type StandardSchema } from "../../client/client.ts";
 import { bytesOf, textOf } from "../../client/values/bytes.ts";
 import { SeededRandom } from "../../lab/world/random.ts";
@@ -35,6 +36,7 @@ const asGiven = { name: z.string(), email: z.string() };
 const typings: Record<string, StandardSchema | Codec<never>> = {
   Zod: User,
   "Zod Mini": mini.object({ name: mini.string(), email: mini.string().check(mini.toLowerCase()) }),
+  "Zod 3": z3.object({ name: z3.string(), email: z3.string().toLowerCase() }).refine(Boolean),
   Valibot: v.object({ name: v.string(), email: v.optional(vEmail) }),
   ArkType: type({ name: "string", "email?": "string.lower" }),
   "a union": z.union([z.object({ robot: z.number() }), User]).readonly(),
@@ -67,6 +69,39 @@ for (const [name, typing] of Object.entries(typings)) {
     assert.equal(await index.deleteMatches(query), { deleted: 1, changed: 0 });
   });
 }
+
+/** Hides the parts of a schema. */
+const opaque = (schema: z.ZodType) => json((value) => schema.parse(value));
+
+for (const fields of ["code", "team,code", "codes[]", "team,codes[]"]) {
+  story(`a sample is found after many keys that lack the field: ${fields}`, async (kv, node) => {
+    const Member = z.object({ team: lower, code: lower, codes: z.array(lower) });
+    const typing = opaque(z.union([Member, z.strictObject({ team: lower })]));
+    const { store, index } = await indexOf(kv, typing, fields);
+    const query = { equals: fields.startsWith("team") ? ["Red", "Ab"] : ["Ab"] };
+    for (let at = 0; at < 101; at++) node.set(`user/a${at}`, bytesOf('{"team":"red"}'));
+    assert.is(await index.first(query as never), undefined);
+    await store.put("b", { team: "Red", code: "Ab", codes: ["Ab"] });
+    assert.is((await index.first(query as never))?.key, "b");
+  });
+}
+
+story("a value is found although the other fields of the sample reject it", async (kv) => {
+  const Address = z
+    .object({ country: z.string(), code: z.string().toUpperCase() })
+    .refine(({ country, code }) => code.startsWith(country));
+  const { store, index } = await indexOf(kv, opaque(Address), "code");
+  for (const country of ["AT", "CH", "DE"])
+    await store.put(country, { country, code: `${country}-1` });
+  assert.is((await index.first({ equals: ["ch-1"] }))?.key, "CH");
+  assert.is(await index.first({ equals: ["no code"] }), undefined);
+});
+
+story("a field that only `catchall` declares is normalized too", async (kv) => {
+  const { store, index } = await indexOf(kv, z.object({}).catchall(lower), "a");
+  await store.put("k", { a: "Ada" });
+  assert.is(await index.count({ equals: ["Ada"] }), 1);
+});
 
 story("the key with the given spelling comes first", async (kv) => {
   const { store, index } = await indexOf(kv, User, "email", true);
@@ -237,6 +272,31 @@ story("a new index of an array needs its brackets", async (kv) => {
   assert.equal([code, outcome], ["bad_request", "not_applied"]);
   assert.match(message, "tags[]");
   for (const field of ["tags[]", "to"]) await indexOf(kv, Post, field);
+});
+
+story("a new index needs a field that the schema or a stored value has", async (kv) => {
+  const closed = [
+    ...["Zod", "Zod Mini", "Zod 3", "Valibot", "a union"].map((name) => typings[name]),
+    z.strictObject(asGiven),
+    type({ "+": "reject", email: "string" }),
+  ];
+  for (const [at, typing] of closed.entries()) {
+    const { code, outcome, message } = await kvErrorOf(indexOf(kv, typing, "emial", at % 2 === 0));
+    assert.equal([code, outcome], ["bad_request", "not_applied"], `${at}`);
+    assert.match(message, /`emial`.*spelling/);
+  }
+  const Order = z.object({ lines: z.array(z.object({ sku: lower })).optional() });
+  assert.is((await kvErrorOf(indexOf(kv, Order, "lines[].suk"))).field, "fields");
+  const open = [
+    json(),
+    z.looseObject({}),
+    z3.object({}).passthrough(),
+    v.looseObject({}),
+    type({ name: "string" }),
+  ];
+  for (const typing of open) await (await indexOf(kv, typing, "added", true)).index.drop();
+  await kv.put("user/a", { name: "Ada", email: "ada@example.org", hidden: 1 });
+  await indexOf(kv, User, "hidden", true);
 });
 
 test.run();

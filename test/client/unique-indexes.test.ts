@@ -286,7 +286,7 @@ story(
       "post/1",
       '{"sorted":["b","a","b"],"lines":[{"n":1}],"hidden":[1],"short":["a","b"]}',
     );
-    for (const field of ["sorted[]", "lines[].n", "hidden[]", "missing[]"])
+    for (const field of ["sorted[]", "lines[].n", "hidden[]"])
       await postsOf(kv)
         .index([field as "sorted[]"])
         .create();
