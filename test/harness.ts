@@ -9,7 +9,7 @@
 import { existsSync, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { parseArgs } from "node:util";
-import { isEndToEnd, isLong } from "./harness/file-kinds.ts";
+import { isEndToEnd, isLong, kindPathOf } from "./harness/file-kinds.ts";
 import { itemsOfPart, wholeRun } from "./harness/parts.ts";
 import { killAll, type Runtime, runtimes } from "./harness/run-file.ts";
 import { closingLine, findTests, type TestFile, TestRun } from "./harness/run-files.ts";
@@ -39,7 +39,7 @@ const inRealTime = /^test\/(?:client|cmd|harness|node|runtime)\//;
 
 /** Long tests in simulated time. A real cluster pays for its heartbeats while it waits for a core, and these do not. */
 const canWait = (path: string): boolean =>
-  isLong(path) && /^test\/(?:sim\/|lab\/(?!bullmq|redis|runtimes))/.test(path);
+  isLong(path) && /^test\/(?:sim\/|lab\/(?!bullmq|redis|runtimes))/.test(kindPathOf(path));
 
 /** 5 gives a third of the usual share of the processor. */
 const nicenessOf = (path: string): number => (canWait(path) ? 5 : 0);
@@ -54,7 +54,7 @@ const busyEndToEnd = /^test\/released\/differential\/differential\.long/;
 function directoryFor(path: string): Record<string, string> {
   const memory = "/dev/shm";
   if (
-    !/^test\/(?:node\/(?:service|shards)|storage\/failing-calls)\//.test(path) ||
+    !/^test\/(?:node\/(?:service|shards)|storage\/failing-calls)\//.test(kindPathOf(path)) ||
     !existsSync(memory)
   )
     return {};
@@ -79,9 +79,9 @@ export function longestFirst<T extends { readonly path: string; readonly runtime
 }
 
 export function queueOf(path: string): keyof TaskQueues {
-  if (alone.test(path)) return "alone";
+  if (alone.test(kindPathOf(path))) return "alone";
   if (busyEndToEnd.test(path)) return "computing";
-  return isEndToEnd(path) || inRealTime.test(path) ? "waiting" : "computing";
+  return isEndToEnd(path) || inRealTime.test(kindPathOf(path)) ? "waiting" : "computing";
 }
 
 /** The runs that belong to `part`, the longest first. */

@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { queueOf } from "../harness.ts";
+import { kindPathOf } from "./file-kinds.ts";
 import { findTests } from "./run-files.ts";
 import { deepPartNames, type PlannedRun, testStages } from "./selection.ts";
 import { recordedTimes, timesKey } from "./times.ts";
@@ -78,7 +79,7 @@ const promises = {
 };
 
 test("the files that try the promises stay in the gate", () => {
-  const inGate = new Set(gate.map(({ path }) => path));
+  const inGate = new Set(gate.map(({ path }) => kindPathOf(path)));
   for (const [promise, names] of Object.entries(promises)) {
     for (const name of names.split(" "))
       assert.ok(inGate.has(`test/${name}.test.ts`), `the gate needs ${name}: ${promise}`);

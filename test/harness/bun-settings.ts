@@ -3,7 +3,7 @@
  * `npm run unit` changes no setting.
  */
 
-import { isEndToEnd, isLong } from "./file-kinds.ts";
+import { isEndToEnd, isLong, kindPathOf } from "./file-kinds.ts";
 
 /** These tests run the executable as it ships, so they get no setting. */
 const asShipped = [
@@ -53,7 +53,8 @@ const withFewerCollections = {
   MIMALLOC_PURGE_DELAY: "10000",
 };
 
-export function bunSettingsOf(path: string): Record<string, string> {
+export function bunSettingsOf(file: string): Record<string, string> {
+  const path = kindPathOf(file);
   if (asShipped.some((pattern) => pattern.test(path))) return {};
   if (isEndToEnd(path)) {
     const hasShortProcesses = !isLong(path) || path.startsWith("test/recorded/");

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { testFiles } from "../harness.ts";
 import { codeOnly, projectFiles } from "../style/source.ts";
-import { isEndToEnd } from "./file-kinds.ts";
+import { isEndToEnd, kindPathOf } from "./file-kinds.ts";
 import { findTests } from "./run-files.ts";
 import {
   deepPartNames,
@@ -38,6 +38,12 @@ test("a new file is in the gate, and its path says whether npm test has it", () 
     assert.equal(placesOf(`test/e2e/${name}.test.ts`), ["gate node all"]);
 });
 
+test("a subfolder of a domain's tests runs as the folder of that name in test", () => {
+  assert.equal(placesOf("test/server/domains/jobs/a.test.ts"), ["quick bun all"]);
+  assert.equal(placesOf("test/server/domains/jobs/lab/a.test.ts"), ["gate bun all"]);
+  assert.equal(placesOf("test/server/domains/jobs/e2e/a.test.ts"), ["gate node all"]);
+});
+
 test("test/runtime is repeated on the other runtimes", () => {
   const expected = ["gate bun all", "variants node all", "variants deno all"];
   assert.equal(placesOf("test/runtime/disk/a.test.ts"), expected);
@@ -67,7 +73,7 @@ test("each quick path gives npm test a file", () => {
 test("the gate and the deep parts have each run of a file once", () => {
   const expected = all.flatMap((path) => {
     if (isEndToEnd(path)) return [`node ${path}`];
-    const runtimes = /^test\/runtime\/|\.seeds\.test/.test(path)
+    const runtimes = /^test\/runtime\/|\.seeds\.test/.test(kindPathOf(path))
       ? ["bun", "node", "deno"]
       : ["bun"];
     return runtimes.map((runtime) => `${runtime} ${path}`);

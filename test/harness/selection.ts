@@ -15,7 +15,7 @@
 
 import { readFileSync } from "node:fs";
 import { bunSettingsOf } from "./bun-settings.ts";
-import { isEndToEnd, isLong } from "./file-kinds.ts";
+import { isEndToEnd, isLong, kindPathOf } from "./file-kinds.ts";
 import type { Runtime } from "./run-file.ts";
 import { shareOf, sharesSeeds } from "./share.ts";
 
@@ -63,7 +63,7 @@ const unitRuntimes = ["bun", "node", "deno"] as const;
 
 export function runsOf(path: string): PlannedRun[] {
   if (isEndToEnd(path)) return [{ runtime: "node", path, environment: bunSettingsOf(path) }];
-  const isRepeated = path.startsWith("test/runtime/") || sharesSeeds(path);
+  const isRepeated = kindPathOf(path).startsWith("test/runtime/") || sharesSeeds(path);
   return (isRepeated ? unitRuntimes : (["bun"] as const)).map((runtime, position) => ({
     runtime,
     path,
@@ -82,7 +82,7 @@ export function divisionOf(run: PlannedRun): string {
   const { path } = run;
   const listed = deepParts.find(({ paths }) => paths.includes(path))?.name;
   if (isOtherRuntime(run)) return sharesSeeds(path) ? "simulations" : (listed ?? "variants");
-  const isQuick = !isLong(path) && quickPaths.some((start) => path.startsWith(start));
+  const isQuick = !isLong(path) && quickPaths.some((start) => kindPathOf(path).startsWith(start));
   return listed ?? (isQuick ? "quick" : "gate");
 }
 

@@ -23,7 +23,7 @@ interface Ban {
 
 /** The node's loop and what it calls. `server/replica/requests/` gives the callers their promises. */
 const synchronous =
-  /^(?:server\/(?:raft|state|replica\/loop)\/|server\/replica\/members\/formation|storage\/)/;
+  /^(?:server\/(?:raft|state|domains\/\w+\/state|replica\/loop)\/|server\/replica\/members\/formation|storage\/)/;
 
 const bans: readonly Ban[] = [
   {

@@ -1,5 +1,6 @@
 /** The import table: everything points at `server/raft`, and it points only at the assertions. */
 
+import { readFileSync } from "node:fs";
 import { builtinModules } from "node:module";
 import { posix } from "node:path";
 import { test } from "uvu";
@@ -158,9 +159,66 @@ const layers = [
   ["base"],
 ];
 
+/** The domains that the core may import. All others are features of the product, which only the list of domains names. */
+const coreDomains = ["cluster", "keys", "keyspaces", "leases", "standby", "tokens"];
+
+/** The domains that a domain builds on. */
+const domainUses: Readonly<Record<string, readonly string[]>> = {
+  // The output of a job is a stream.
+  jobs: ["streams"],
+  // No index has the keys of a queue.
+  indexes: ["jobs"],
+  // The messages of Deno KV's queue are jobs.
+  deno: ["jobs"],
+};
+
+/** The feature of the product to which a file belongs. Null for a file of the core. */
+function featureOf(path: string): string | null {
+  const name = /^server\/domains\/([^/]+)\//.exec(path)?.[1];
+  return name === undefined || coreDomains.includes(name) ? null : name;
+}
+
+const isOfCore = (path: string): boolean =>
+  /^(?:server|storage|repl)\//.test(path) && featureOf(path) === null;
+
+/** The list of domains, and the rules for old entries. */
+const mayNameFeatures = (path: string): boolean =>
+  path === "server/app/domains.ts" || path.startsWith("server/state/earlier/");
+
+/** Files of the core that still import a feature. The list may only shrink. */
+const exceptions = readFileSync(new URL("core-imports.txt", import.meta.url), "utf8")
+  .split("\n")
+  .filter((line) => line !== "");
+
+const isExcepted = (path: string, to: string): boolean =>
+  featureOf(to) !== null && exceptions.includes(path);
+
+/** Each import of a feature by a file of the core, as a line to print. */
+function featureImports({ path, text }: SourceFile): string[] {
+  if (!isOfCore(path) || mayNameFeatures(path)) return [];
+  return importsOf(text)
+    .filter(({ specifier }) => featureOf(target(path, specifier)) !== null)
+    .map(({ specifier, line }) => `${path}:${line}: the core may not import ${specifier}`);
+}
+
+const isStateOfDomain = (path: string): boolean => /^server\/domains\/[^/]+\/state\//.test(path);
+
+/** The folder `state` of a domain is in the layer `state`, and so are the earlier rules, which import such folders. */
+function mayImport(path: string, to: string): boolean {
+  const [own, other] = [layerOf(path), layerOf(to)];
+  if (path.startsWith("server/state/earlier/") && isStateOfDomain(to)) return true;
+  const isUsed = domainUses[featureOf(path) ?? ""]?.includes(featureOf(to) ?? "") === true;
+  const isOwn = other.part === own.part || isUsed;
+  if (!isStateOfDomain(path)) return isOwn || other.depth > own.depth;
+  if (isOwn) return isStateOfDomain(to);
+  return other.part === "state" || other.depth > layerOf("server/state/a.ts").depth;
+}
+
 /** The layer of a file of the server. Each domain counts as a part of its own. */
 function layerOf(path: string): { depth: number; part: string } {
   const [, layer = "", domain] = posix.dirname(path).split("/");
+  // The type of a domain's declaration is below the domains.
+  if (layer === "domains" && domain === undefined) return { depth: 1.5, part: layer };
   const depth = layers.findIndex((names) => names.includes(layer));
   return { depth, part: layer === "domains" ? `domains/${domain}` : layer };
 }
@@ -173,7 +231,7 @@ function layerViolations({ path, text }: SourceFile): string[] {
   return importsOf(text)
     .map(({ specifier, line }) => ({ to: target(path, specifier), line }))
     .filter(({ to }) => to.startsWith("server/"))
-    .filter(({ to }) => layerOf(to).part !== own.part && layerOf(to).depth <= own.depth)
+    .filter(({ to }) => !mayImport(path, to) && !isExcepted(path, to))
     .map(({ to, line }) => `${path}:${line}: ${own.part} may not import ${to}`);
 }
 
@@ -317,7 +375,7 @@ function violations(file: SourceFile): string[] {
   return importsOf(file.text)
     .filter(({ specifier, typesOnly }) => {
       const to = target(file.path, specifier);
-      if (rule.may.some((entry) => allows(entry, to))) return false;
+      if (rule.may.some((entry) => allows(entry, to)) || isExcepted(file.path, to)) return false;
       return !(typesOnly && (rule.mayTypes ?? []).some((entry) => allows(entry, to)));
     })
     .map(({ specifier, line }) => `${file.path}:${line}: ${rule.from} may not import ${specifier}`);
@@ -355,11 +413,21 @@ test("the layers of the server import each other in one direction", () => {
     ["server/socket/bun.ts", "../api/http/server.ts"],
     ["server/api/query.ts", "../replica/loop/replica.ts"],
     ["server/replica/loop/replica.ts", "../../api/query.ts"],
-    ["server/domains/jobs/operations.ts", "../keys/key.ts"],
+    ["server/domains/jobs/a.ts", "../keys/key.ts"],
     ["server/state/machines.ts", "../limits.ts"],
+    ["server/domains/series/state/a.ts", "../../../store/store.ts"],
+    ["server/domains/series/state/a.ts", "../routes/operations.ts"],
+    ["server/domains/streams/state/a.ts", "../../jobs/state/job-rows.ts"],
   ] as const) {
     assert.is(layerViolations({ path, text: `import "${specifier}";` }).length, 1, path);
   }
+});
+
+test("the core imports no feature", () => {
+  const naming = codeFiles().filter((file) => featureImports(file).length > 0);
+  assert.equal(naming.map(({ path }) => path).sort(), exceptions);
+  const text = `import type { A } from "../../server/domains/jobs/state/job-rows.ts";`;
+  assert.is(featureImports({ path: "storage/rows/planted.ts", text }).length, 1);
 });
 
 test("no room imports a room that its row does not name", () => {
@@ -433,6 +501,7 @@ function circularFolders(files: readonly SourceFile[]): string[] {
     imports.set(folder, found);
     for (const { specifier } of importsOf(text)) {
       const other = posix.dirname(target(path, specifier));
+      if (isExcepted(path, target(path, specifier))) continue;
       if (specifier.startsWith(".") && other !== folder) found.add(other);
     }
   }

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { kindPathOf } from "../../harness/file-kinds.ts";
 import { runFile } from "../../harness/run-file.ts";
 import { findTests } from "../../harness/run-files.ts";
 import { codeFiles, lineAt } from "../../style/source.ts";
@@ -86,7 +87,7 @@ scopedTest("a node of an open cluster refuses a network address", async (scope) 
 const rareWork =
   /^test\/(?:runtime\/(?:sqlite\/|disk\/(?:backup-file|directory-lock|snapshot-parts))|storage\/(?:background-check|checkpoint|closed-state|full-view|group-|leases|state-shrinking|migrate|wal-damage)|cmd\/(?:deno-file|archive\/spool-directory))/;
 
-for (const path of findTests("test").filter((each) => rareWork.test(each))) {
+for (const path of findTests("test").filter((each) => rareWork.test(kindPathOf(each)))) {
   test(`${path} passes`, async () => {
     const options = { runtime: "bun", timeoutMs: 900_000, environment: environment() } as const;
     const { failures, output } = await runFile(join(root, path), options);
