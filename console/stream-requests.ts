@@ -93,7 +93,7 @@ export async function searchStreams(
   return { streams };
 }
 
-/** The job whose output the stream is (`server/state/streams/stream-owner.ts`). Null for other streams. */
+/** The job whose output the stream is (`server/domains/streams/state/stream-owner.ts`). Null for other streams. */
 export function jobOfStream({ owner = "" }: ListedStream): { queue: string; id: string } | null {
   const [, queue, id] = /^job:([^/]+)\/([^/]+)\//.exec(owner) ?? [];
   if (queue === undefined || id === undefined) return null;

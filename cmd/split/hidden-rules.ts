@@ -20,7 +20,7 @@ import {
   queueOfPlace,
   tokenOfPlace,
 } from "../../server/state/rows/hidden-rows.ts";
-import { headOf, isHeadKey } from "../../server/state/streams/stream-rows.ts";
+import { headOf, isHeadKey } from "../../server/domains/streams/state/stream-rows.ts";
 import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { archiveElections } from "../../server/store/archive.ts";
 import { standbyElections } from "../../server/store/standby.ts";

@@ -1,9 +1,9 @@
 /** Reads the streams of an export, page by page, and makes their lines (`stream-lines.ts`). */
 
 import { lastOfCursor } from "../../server/api/operations/listing-fields.ts";
-import type { ListedStream } from "../../server/domains/streams/listing.ts";
-import { offsetOfText } from "../../server/state/commands/stream.ts";
-import { endOfOutput, jobOfOwner } from "../../server/state/streams/stream-owner.ts";
+import type { ListedStream } from "../../server/domains/streams/routes/listing.ts";
+import { offsetOfText } from "../../server/domains/streams/state/stream.ts";
+import { endOfOutput, jobOfOwner } from "../../server/domains/streams/state/stream-owner.ts";
 import { conflict } from "../../server/store/failure.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
 import { StoreRefused } from "./batches.ts";

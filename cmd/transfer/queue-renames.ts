@@ -11,7 +11,7 @@ import { decodeJson } from "../../server/base/json.ts";
 import { failedQueue, isOfQueue } from "../../server/state/commands/job-rows.ts";
 import { isJobState } from "../../server/state/jobs/job-migration.ts";
 import { withChildQueuesRenamed } from "../../server/state/jobs/step-pages.ts";
-import { withQueueRenamed } from "../../server/state/streams/stream-owner.ts";
+import { withQueueRenamed } from "../../server/domains/streams/state/stream-owner.ts";
 import { shownValue } from "../../server/store/failure.ts";
 import { shellWord } from "../../server/store/format/shell-word.ts";
 import { queueNameProblem } from "../../server/store/format/transaction-json.ts";

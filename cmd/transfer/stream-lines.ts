@@ -11,9 +11,9 @@
 import * as v from "valibot";
 import { ttlMsMax } from "../../server/state/commands/command.ts";
 import { dateMsMax, dateMsMin } from "../../server/state/commands/dates.ts";
-import { chosenOffsetMax, offsetOfText } from "../../server/state/commands/stream.ts";
+import { chosenOffsetMax, offsetOfText } from "../../server/domains/streams/state/stream.ts";
 import { countField } from "../../server/store/field.ts";
-import { isOwner, streamNameProblem } from "../../server/store/format/stream-json.ts";
+import { isOwner, streamNameProblem } from "../../server/domains/streams/store/stream-json.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
 import { transactionOfJson } from "../../server/store/format/transaction-json.ts";
 import { contentTypeField } from "../../server/api/operations/common-fields.ts";

@@ -15,12 +15,12 @@ import {
   listAppends,
   type ListedAppend,
   type ListedStream,
-} from "../../server/domains/streams/listing.ts";
+} from "../../server/domains/streams/routes/listing.ts";
 import { areEqualBytes } from "../../server/state/commands/row.ts";
-import { offsetOfText } from "../../server/state/commands/stream.ts";
+import { offsetOfText } from "../../server/domains/streams/state/stream.ts";
 import { operationsMax } from "../../server/state/commands/transaction.ts";
-import { jobOfOwner } from "../../server/state/streams/stream-owner.ts";
-import { mediaTypeOf } from "../../server/state/streams/stream-rows.ts";
+import { jobOfOwner } from "../../server/domains/streams/state/stream-owner.ts";
+import { mediaTypeOf } from "../../server/domains/streams/state/stream-rows.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { conflict } from "../../server/store/failure.ts";
 import { counted } from "../../server/store/format/counted.ts";

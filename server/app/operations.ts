@@ -13,8 +13,8 @@ import { standbyDeclarations } from "../domains/standby/operations.ts";
 import { objectDeclarations } from "../domains/objects/operations.ts";
 import { restoreDeclarations } from "../domains/keyspaces/restore-operations.ts";
 import { showShardMap } from "../domains/keyspaces/shard-map.ts";
-import { streamDeclarations } from "../domains/streams/operations.ts";
-import { streamToolDeclarations } from "../domains/streams/commands.ts";
+import { streamDeclarations } from "../domains/streams/routes/operations.ts";
+import { streamToolDeclarations } from "../domains/streams/routes/commands.ts";
 import { nodeDeclarations } from "./node-operations.ts";
 import { indexDeclarations } from "../domains/indexes/commands.ts";
 

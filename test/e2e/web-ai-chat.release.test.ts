@@ -16,7 +16,7 @@ import { root } from "./executable.ts";
 import { freePorts } from "./ports.ts";
 import { KvProcess } from "./process.ts";
 import { scenario, type Scope } from "./scope.ts";
-import { toolModules } from "./streams/packages.ts";
+import { toolModules } from "../server/domains/streams/e2e/packages.ts";
 import { until } from "./wait.ts";
 import { browserPath, button, Pages, startBrowser } from "./web-page.ts";
 

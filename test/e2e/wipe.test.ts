@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
-import { fillSampleStreams } from "../node/shards/sample-streams.ts";
+import { fillSampleStreams } from "../server/domains/streams/node/shards/sample-streams.ts";
 import { Cluster } from "./cluster.ts";
 import { scenario } from "./scope.ts";
 import { healed } from "./wipe.ts";

@@ -6,7 +6,7 @@ import { json, type JobOutput, type ResumableJob } from "../../client/client.ts"
 import type { Lab } from "../../lab/simulate.ts";
 import { hasState, startWorker, story, until } from "./job-scene.ts";
 import { elsewhere, refusal, rejection, relayedClient } from "./relayed-client.ts";
-import { follower, stored } from "./stream-scene.ts";
+import { follower, stored } from "../server/domains/streams/lab/stream-scene.ts";
 
 /** Adds the job `j` with its empty output, and follows that. */
 async function begin({ kv }: Lab, retry: string[] = ["1s"]) {

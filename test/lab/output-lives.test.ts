@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { text, type ResumableJob } from "../../client/client.ts";
 import { hasState, startWorker, story, taken, until } from "./job-scene.ts";
-import { follower, stored } from "./stream-scene.ts";
+import { follower, stored } from "../server/domains/streams/lab/stream-scene.ts";
 
 story("the `ttl` of an output starts when its step closes it", async (lab) => {
   const [jobs, reply] = [lab.kv.jobs("q"), lab.kv.stream("reply", text, { ttl: "2s" })];

@@ -7,7 +7,7 @@ import type { Lab } from "../../lab/lab.ts";
 import type { StoryCluster } from "../../lab/story-cluster.ts";
 import { localOrigin } from "../../node/http/local-fetch.ts";
 import { must } from "../../server/base/assert.ts";
-import { streamOperation } from "../../server/state/commands/stream.ts";
+import { streamOperation } from "../../server/domains/streams/state/stream.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
 import { withCluster as withStory } from "./cold-disks.ts";
 

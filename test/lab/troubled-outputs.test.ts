@@ -6,7 +6,7 @@ import { json } from "../../client/client.ts";
 import { simulate, type Lab } from "../../lab/simulate.ts";
 import { startWorker } from "./job-scene.ts";
 import { refusal, relayedClient } from "./relayed-client.ts";
-import { follower } from "./stream-scene.ts";
+import { follower } from "../server/domains/streams/lab/stream-scene.ts";
 
 const jobCount = 24;
 const whole = [0, 1, 2, 3];

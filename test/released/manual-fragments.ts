@@ -254,7 +254,7 @@ export function fragmentPrograms(
       code: example("streams-python-1"),
       prints: ["{'n': 1}"],
       cluster: "running",
-      requirements: join(root, "test/e2e/streams/requirements.txt"),
+      requirements: join(root, "test/server/domains/streams/e2e/requirements.txt"),
     },
     "payments.py": {
       code: example("languages-python-1"),

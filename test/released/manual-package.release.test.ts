@@ -15,7 +15,7 @@ import { finish, mustRun, packedArchive, toolsEnvironment, typeChecker } from ".
 import { KvProcess } from "../e2e/process.ts";
 import { aimed, libraries } from "../e2e/readme-programs.ts";
 import { Scope, shared } from "../e2e/scope.ts";
-import { toolModules } from "../e2e/streams/packages.ts";
+import { toolModules } from "../server/domains/streams/e2e/packages.ts";
 import { followTutorial, tutorialBlocks, withVersions } from "../e2e/tutorial.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";

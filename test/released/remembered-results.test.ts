@@ -13,7 +13,10 @@ import {
   leasedKeysMax,
   leaseKeysMax,
 } from "../../server/state/commands/transaction.ts";
-import { streamOperation, type StreamOperation } from "../../server/state/commands/stream.ts";
+import {
+  streamOperation,
+  type StreamOperation,
+} from "../../server/domains/streams/state/stream.ts";
 import { indexListIn } from "../../server/state/indexes/index-list.ts";
 import { indexListKey } from "../../server/state/indexes/index-rows.ts";
 import { checksOf } from "../../server/state/indexes/strict-indexes.ts";

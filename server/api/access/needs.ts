@@ -11,7 +11,7 @@ import {
   type TransactionCommand,
 } from "../../state/commands/transaction.ts";
 import { jobOfCondition } from "../../state/jobs/job-outputs.ts";
-import { streamOfKey, streamRowsPrefix } from "../../state/streams/stream-rows.ts";
+import { streamOfKey, streamRowsPrefix } from "../../domains/streams/state/stream-rows.ts";
 import { archiveElections } from "../../store/archive.ts";
 import type { ClusterPort } from "../../store/cluster.ts";
 import { rangeOf, type RowSelection } from "../../store/options.ts";

@@ -14,7 +14,7 @@ import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import { firstKey } from "../../state/commands/key-range.ts";
 import type { TransactionCommand } from "../../state/commands/transaction.ts";
 import { isHidden, leaseOfKey, queueOfPlace, tokenOfPlace } from "../../state/rows/hidden-rows.ts";
-import { streamOfKey } from "../../state/streams/stream-rows.ts";
+import { streamOfKey } from "../../domains/streams/state/stream-rows.ts";
 import { shownValue, type Failure } from "../../store/failure.ts";
 import type { ReadOptions, RowSelection } from "../../store/options.ts";
 import { namedIn, nameOfQueue } from "../../store/transaction-keys.ts";

@@ -9,7 +9,7 @@ import type {
   RequestedTransaction,
 } from "../../api/operations/requested-transaction.ts";
 import { AssertionError, unreachable } from "../../base/assert.ts";
-import { streamOperationJson } from "../../store/format/stream-json.ts";
+import { streamOperationJson } from "../streams/store/stream-json.ts";
 import { listConditionJson } from "../../store/format/list-condition.ts";
 import { afterEveryKey } from "../../state/commands/key-range.ts";
 import type { TransactionCondition } from "../../state/commands/transaction.ts";

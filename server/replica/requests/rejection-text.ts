@@ -5,7 +5,7 @@
 import { lostJob, unknownJob } from "../../store/jobs.ts";
 import { isInexact } from "../../state/commands/field-index.ts";
 import type { Rejection } from "../../state/commands/rejection.ts";
-import { offsetText } from "../../state/commands/stream.ts";
+import { offsetText } from "../../domains/streams/state/stream.ts";
 import type { FailedResult } from "../../state/commands/transaction.ts";
 import { laterSignalBytesMax } from "../../state/jobs/job-signals.ts";
 import { unreachable } from "../../base/assert.ts";

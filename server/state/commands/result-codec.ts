@@ -3,7 +3,7 @@
  * result is a code, followed by its fields in a fixed order. New results get new codes.
  */
 
-import { readStreamResult, writeStreamResult } from "./stream.ts";
+import { readStreamResult, writeStreamResult } from "../../domains/streams/state/stream.ts";
 import { Buffer } from "node:buffer";
 import { unreachable } from "../../base/assert.ts";
 import { decodeJson } from "../../base/json.ts";

@@ -15,7 +15,11 @@ import { neverMs, partsOfToken } from "./job-rows.ts";
 import { listStateBytes, readListState, writeListState } from "./list-state.ts";
 import { moveBytes, readMove, writeMove } from "./move-codec.ts";
 import { bytesPerUnit, fieldBytes, isKey, Writer, type Reader } from "./msgpack.ts";
-import { readStreamOperation, streamFieldBytes, writeStreamOperation } from "./stream.ts";
+import {
+  readStreamOperation,
+  streamFieldBytes,
+  writeStreamOperation,
+} from "../../domains/streams/state/stream.ts";
 import type { KeyRange } from "./key-range.ts";
 import {
   conditionsMax,

@@ -19,7 +19,7 @@ import type { KeyRange } from "./key-range.ts";
 import type { ListState } from "./list-state.ts";
 import type { Rejection } from "./rejection.ts";
 import type { Row } from "./row.ts";
-import type { StreamOperation, StreamResult } from "./stream.ts";
+import type { StreamOperation, StreamResult } from "../../domains/streams/state/stream.ts";
 
 /** Maximum number of conditions in a transaction. */
 export const conditionsMax = 128;

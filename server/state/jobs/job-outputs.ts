@@ -14,12 +14,16 @@
 import type { Index } from "../../raft/entry.ts";
 import type { Failed } from "../commands/failed.ts";
 import { jobOfKey, tokenOf } from "../commands/job-rows.ts";
-import { streamOperation, type StreamOperation, type StreamResult } from "../commands/stream.ts";
+import {
+  streamOperation,
+  type StreamOperation,
+  type StreamResult,
+} from "../../domains/streams/state/stream.ts";
 import type { TransactionCondition } from "../commands/transaction.ts";
 import type { RowReader, Rows } from "../rows/rows.ts";
-import { resultOf, runOnStream } from "../streams/stream-operation.ts";
-import { endOfOutput, ownerOfJob } from "../streams/stream-owner.ts";
-import { headKey, headOf, type StreamHead } from "../streams/stream-rows.ts";
+import { resultOf, runOnStream } from "../../domains/streams/state/stream-operation.ts";
+import { endOfOutput, ownerOfJob } from "../../domains/streams/state/stream-owner.ts";
+import { headKey, headOf, type StreamHead } from "../../domains/streams/state/stream-rows.ts";
 import { jobAt, type Job } from "./job-record.ts";
 import type { Jobs } from "./job-table.ts";
 

@@ -11,10 +11,15 @@ import { decodeJson } from "../../base/json.ts";
 import type { Index } from "../../raft/entry.ts";
 import { dateOf } from "../commands/dates.ts";
 import { failedQueue, originOfFailed } from "../commands/job-rows.ts";
-import { streamOperation } from "../commands/stream.ts";
+import { streamOperation } from "../../domains/streams/state/stream.ts";
 import type { Rows } from "../rows/rows.ts";
-import { runOnStream } from "../streams/stream-operation.ts";
-import { headKey, headOf, outputTermsKey, type StreamHead } from "../streams/stream-rows.ts";
+import { runOnStream } from "../../domains/streams/state/stream-operation.ts";
+import {
+  headKey,
+  headOf,
+  outputTermsKey,
+  type StreamHead,
+} from "../../domains/streams/state/stream-rows.ts";
 import { labelOf, openOutput } from "./job-outputs.ts";
 import type { Job } from "./job-record.ts";
 import type { Jobs } from "./job-table.ts";

@@ -11,9 +11,9 @@ import { claimPrefixesOf, holdersAt, isClaimPrefix } from "../indexes/strict-ind
 import { expiredPerEntry } from "../rows/deadlines.ts";
 import { heldDatesKey, leaseOfKey } from "../rows/hidden-rows.ts";
 import type { Index } from "../../raft/entry.ts";
-import { jobOfOwner } from "../streams/stream-owner.ts";
-import { headOf, isHeadKey, streamOfKey } from "../streams/stream-rows.ts";
-import { sweepKey, sweepLater, sweepStreams } from "../streams/stream-sweep.ts";
+import { jobOfOwner } from "../../domains/streams/state/stream-owner.ts";
+import { headOf, isHeadKey, streamOfKey } from "../../domains/streams/state/stream-rows.ts";
+import { sweepKey, sweepLater, sweepStreams } from "../../domains/streams/state/stream-sweep.ts";
 import type { Need } from "../port/prefetch.ts";
 import type { Rules } from "./newest-rules.ts";
 import type { RowReader, Rows, RowState } from "../rows/rows.ts";

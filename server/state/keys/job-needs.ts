@@ -91,7 +91,7 @@ import { leasesPrefix } from "../jobs/taken-jobs.ts";
 import type { KeyNeed, PlainNeed, RangeNeed, Stages, StagesNeed } from "../port/prefetch.ts";
 import { firstKeysIn, type RowReader } from "../rows/rows.ts";
 import { together } from "./fetch-stages.ts";
-import { needsOfEnd } from "./stream-needs.ts";
+import { needsOfEnd } from "../../domains/streams/state/stream-needs.ts";
 
 /** An operation on jobs, or the need of a key or a range that may be the key form of jobs. */
 export type JobWork = JobOperation | AppendStepOperation | KeyNeed | RangeNeed;

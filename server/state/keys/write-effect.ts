@@ -44,7 +44,7 @@ import { Overlay, type RowReader, type RowState, type Rows } from "../rows/rows.
 import { requestBytes, requestKnownMs, shortRequestKeptMs } from "../port/stored-requests.ts";
 import { indexListIn } from "../indexes/index-list.ts";
 import { checksOf } from "../indexes/strict-indexes.ts";
-import { isHeadKey } from "../streams/stream-rows.ts";
+import { isHeadKey } from "../../domains/streams/state/stream-rows.ts";
 import { indexGrowthOf } from "./index-growth.ts";
 
 /**

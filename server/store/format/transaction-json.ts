@@ -20,7 +20,7 @@ import {
 } from "./deadline.ts";
 import { endReading, Fields, reading } from "./json-fields.ts";
 import { dueKey, partsOfToken } from "../../state/commands/job-rows.ts";
-import { readStreamJson, streamResultJson } from "./stream-json.ts";
+import { readStreamJson, streamResultJson } from "../../domains/streams/store/stream-json.ts";
 import { readListCondition } from "./list-condition.ts";
 import { listedKeysMax } from "../../state/commands/list-state.ts";
 import { unreachable } from "../../base/assert.ts";

@@ -14,7 +14,7 @@ import {
   scheduleLane,
 } from "../../../server/state/commands/job-rows.ts";
 import { encodeSeriesCommand } from "../../../server/state/commands/series-codec.ts";
-import { streamOperation } from "../../../server/state/commands/stream.ts";
+import { streamOperation } from "../../../server/domains/streams/state/stream.ts";
 import { prefixRange } from "../../../server/state/commands/key-range.ts";
 import {
   transactionOf,

@@ -31,8 +31,8 @@ import {
   tokenOfPlace,
 } from "../../../server/state/rows/hidden-rows.ts";
 import { keptLevelsIn, levelsKey } from "../../../server/state/series/series-levels.ts";
-import { headKey, streamPrefix } from "../../../server/state/streams/stream-rows.ts";
-import { sweepKey } from "../../../server/state/streams/stream-sweep.ts";
+import { headKey, streamPrefix } from "../../../server/domains/streams/state/stream-rows.ts";
+import { sweepKey } from "../../../server/domains/streams/state/stream-sweep.ts";
 import type { KeyValueStore } from "../../../storage/state/key-value-store.ts";
 import { framed, wholeQuery } from "../../storage/store-scene.ts";
 import {

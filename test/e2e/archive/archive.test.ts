@@ -5,7 +5,10 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { nameOfSegment } from "../../../cmd/archive/read/format.ts";
-import { fillSampleStreams, onStream } from "../../node/shards/sample-streams.ts";
+import {
+  fillSampleStreams,
+  onStream,
+} from "../../server/domains/streams/node/shards/sample-streams.ts";
 import { createKeyspaceAt } from "../keyspaces.ts";
 import { scenario } from "../scope.ts";
 import { until } from "../wait.ts";

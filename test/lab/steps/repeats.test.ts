@@ -7,7 +7,7 @@ import { json, KvError, type ResumableJob, type Tx } from "../../../client/clien
 import type { Lab } from "../../../lab/simulate.ts";
 import { hasState, startWorker, story, until } from "../job-scene.ts";
 import { refusal, rejection, relayedClient } from "../relayed-client.ts";
-import { stored } from "../stream-scene.ts";
+import { stored } from "../../server/domains/streams/lab/stream-scene.ts";
 
 const kept = { id: "j", keepResult: "1h", retry: [10, 10] } as const;
 

@@ -12,7 +12,7 @@ import { until } from "../../e2e/wait.ts";
 import { endpointOf, groupsIn, restoreAt } from "./backup-scene.ts";
 import { keyspaceNodes, settleMs } from "./keyspace-nodes.ts";
 import { fillSampleQueue } from "./sample-queue.ts";
-import { fillSampleStreams } from "./sample-streams.ts";
+import { fillSampleStreams } from "../../server/domains/streams/node/shards/sample-streams.ts";
 import { areCurrent, standbyOf } from "./standby-scene.ts";
 
 const carts = Array.from({ length: 12 }, (_, at) => `cart/${at}`);

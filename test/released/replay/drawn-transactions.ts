@@ -5,7 +5,7 @@ import type { SeededRandom } from "../../../lab/world/random.ts";
 import type { Command } from "../../../server/state/commands/command.ts";
 import type { FieldIndexCommand } from "../../../server/state/commands/field-index.ts";
 import { prefixRange } from "../../../server/state/commands/key-range.ts";
-import { streamOperation } from "../../../server/state/commands/stream.ts";
+import { streamOperation } from "../../../server/domains/streams/state/stream.ts";
 import type {
   TransactionCommand,
   TransactionCondition,

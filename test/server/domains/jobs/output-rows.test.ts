@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { headKey, outputTermsKey } from "../../../../server/state/streams/stream-rows.ts";
+import { headKey, outputTermsKey } from "../../../../server/domains/streams/state/stream-rows.ts";
 import { JobScene, upgraded } from "./job-scene.ts";
 
 const add = (scene: JobScene) =>

@@ -2,8 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { ListedAppend } from "../../../../server/domains/streams/listing.ts";
-import { streamOperation } from "../../../../server/state/commands/stream.ts";
+import type { ListedAppend } from "../../../../server/domains/streams/routes/listing.ts";
+import { streamOperation } from "../../../../server/domains/streams/state/stream.ts";
 import { transactionOf } from "../../../../server/state/commands/transaction.ts";
 import { GrowingIndex } from "../../../../storage/history/key-index.ts";
 import { appOf } from "../../raw-http.ts";
