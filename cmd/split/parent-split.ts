@@ -17,16 +17,20 @@ import {
 } from "../../server/state/port/stored-requests.ts";
 import { isHidden } from "../../server/state/rows/hidden-rows.ts";
 import { rowOf, type NewRow, type RowReader, type Rows } from "../../server/state/rows/rows.ts";
-import { packedPageWith } from "../../server/state/series/bucket-page.ts";
-import { unpackName } from "../../server/state/series/packed.ts";
-import { SeriesMerge } from "../../server/state/series/series-merge.ts";
+import { packedPageWith } from "../../server/domains/series/state/bucket-page.ts";
+import { unpackName } from "../../server/domains/series/state/packed.ts";
+import { SeriesMerge } from "../../server/domains/series/state/series-merge.ts";
 import {
   childrenOfPart,
   runsOfPart,
   treeTopOf,
   type TreePart,
-} from "../../server/state/series/tree-rows.ts";
-import { joinRuns, nameOfRun, valuesInRuns } from "../../server/state/series/value-blocks.ts";
+} from "../../server/domains/series/state/tree-rows.ts";
+import {
+  joinRuns,
+  nameOfRun,
+  valuesInRuns,
+} from "../../server/domains/series/state/value-blocks.ts";
 import { shownValue } from "../../server/store/failure.ts";
 import { closeQuietly } from "../../storage/disk/closing-on-error.ts";
 import { logPreallocateBytes } from "../../storage/log/raft-log.ts";

@@ -3,7 +3,7 @@
 import { defaultLimits, type Limits } from "../../server/limits.ts";
 import type { WatcherLimits } from "../../server/replica/watch/watcher.ts";
 import { defaultWatcherLimits } from "../../server/replica/watch/watches.ts";
-import type { TreeLimits } from "../../server/state/series/pending-values.ts";
+import type { TreeLimits } from "../../server/domains/series/state/pending-values.ts";
 import type { Version } from "../state/versions.ts";
 
 export interface ProcessOptions {

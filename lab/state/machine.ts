@@ -41,7 +41,7 @@ import type {
   SuspendedRecovery,
   StateView,
 } from "../../server/state/port/port.ts";
-import type { TreeLimits } from "../../server/state/series/pending-values.ts";
+import type { TreeLimits } from "../../server/domains/series/state/pending-values.ts";
 import { hex32, rowChecksum, StateHash, stateChecksumOf } from "../../storage/tables/state-hash.ts";
 import type { SeededRandom } from "../world/random.ts";
 import type { Fetching, Need } from "../../server/state/port/prefetch.ts";

@@ -5,7 +5,7 @@ import { keyDeclarations } from "../domains/keys/operations.ts";
 import { denoDeclarations } from "../domains/deno/operations.ts";
 import { leaseDeclarations } from "../domains/leases/operations.ts";
 import { addJobOperation, jobDeclarations } from "../domains/jobs/operations.ts";
-import { seriesDeclarations } from "../domains/series/commands.ts";
+import { seriesDeclarations } from "../domains/series/routes/commands.ts";
 import { clusterDeclarations } from "../domains/cluster/operations.ts";
 import { keyspaceDeclarations } from "../domains/keyspaces/operations.ts";
 import { tokenDeclarations } from "../domains/tokens/operations.ts";

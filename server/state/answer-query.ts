@@ -13,8 +13,8 @@ import { rowsShownBy } from "./rows/past-dates.ts";
 import { Overlay, type ReadTimer, type Rows } from "./rows/rows.ts";
 import { transact } from "./keys/transact.ts";
 import { newestRules } from "./keys/newest-rules.ts";
-import { seriesNamesIn } from "./series/series-names.ts";
-import { lookUpSeries } from "./series/series-reading.ts";
+import { seriesNamesIn } from "../domains/series/state/series-names.ts";
+import { lookUpSeries } from "../domains/series/state/series-reading.ts";
 import { IndexView, readsIndex } from "./indexes/index-view.ts";
 
 export const listsJobs = (query: Query): boolean =>

@@ -32,8 +32,8 @@ import {
   type MachineNumber,
 } from "./commands/command-header.ts";
 import type { CommandResult } from "./commands/command.ts";
-import { decodeSeriesCommand, seriesOperationIn } from "./commands/series-codec.ts";
-import type { SeriesCommand } from "./commands/series.ts";
+import { decodeSeriesCommand, seriesOperationIn } from "../domains/series/state/series-codec.ts";
+import type { SeriesCommand } from "../domains/series/state/series-command.ts";
 import type { Configuration } from "../raft/configuration.ts";
 import type { LogEntry } from "../raft/entry.ts";
 import { execute } from "./keys/execute.ts";
@@ -48,7 +48,7 @@ import {
   type EffectState,
   type WriteEffect,
 } from "./keys/write-effect.ts";
-import { treeLimits, type TreeLimits } from "./series/pending-values.ts";
+import { treeLimits, type TreeLimits } from "../domains/series/state/pending-values.ts";
 import { newestRules, type Rules } from "./keys/newest-rules.ts";
 import { rulesIn } from "./rules.ts";
 import { decodeIndexCommand } from "./commands/field-index.ts";

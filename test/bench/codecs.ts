@@ -13,8 +13,8 @@ import { decodeResult, encodeResult } from "../../server/state/commands/result-c
 import {
   decodeSeriesCommand,
   encodeSeriesCommand,
-} from "../../server/state/commands/series-codec.ts";
-import { bucketOf } from "../../server/state/commands/series.ts";
+} from "../../server/domains/series/state/series-codec.ts";
+import { bucketOf } from "../../server/domains/series/state/series-command.ts";
 import { decodePeerMessage, PeerEncoder } from "../../server/replica/peers/peer-codec.ts";
 import { assert } from "../../server/base/assert.ts";
 import { index, nodeId, term, type LogEntry } from "../../server/raft/entry.ts";

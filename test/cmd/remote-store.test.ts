@@ -11,7 +11,7 @@ import { sendEntering } from "../../server/domains/leases/entering.ts";
 import { RemoteStore } from "../../cmd/remote/remote-store.ts";
 import { executeLine } from "../../repl/execute/execute.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
-import { readSeries } from "../../server/domains/series/operations.ts";
+import { readSeries } from "../../server/domains/series/routes/operations.ts";
 import { countRange } from "../../server/domains/keys/range.ts";
 import { ask } from "../../repl/execute/execute.ts";
 import { parseLine } from "../../repl/parse/parser.ts";

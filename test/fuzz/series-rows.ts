@@ -4,8 +4,8 @@ import { deepStrictEqual } from "node:assert";
 import * as assert from "uvu/assert";
 import { AssertionError } from "../../server/base/assert.ts";
 import { prefixRange } from "../../server/state/commands/key-range.ts";
-import { bucketsInPage, packedPageWith } from "../../server/state/series/bucket-page.ts";
-import { DrawnSeries, SeriesRows, smallTree } from "../server/state/series/drawn-series.ts";
+import { bucketsInPage, packedPageWith } from "../../server/domains/series/state/bucket-page.ts";
+import { DrawnSeries, SeriesRows, smallTree } from "../server/domains/series/state/drawn-series.ts";
 import { mutate } from "./mutation.ts";
 import type { Tape } from "./tape.ts";
 

@@ -4,9 +4,9 @@ import * as assert from "uvu/assert";
 import {
   decodeSeriesCommand,
   encodeSeriesCommand,
-} from "../../server/state/commands/series-codec.ts";
+} from "../../server/domains/series/state/series-codec.ts";
 import { client } from "../server/asker.ts";
-import { seriesValuesInText } from "../../server/domains/series/series-body.ts";
+import { seriesValuesInText } from "../../server/domains/series/routes/series-body.ts";
 import type { Tape } from "./tape.ts";
 
 const names = [

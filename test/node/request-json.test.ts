@@ -6,7 +6,7 @@ import { stepValueBytesMax } from "../../client/wire/step-records.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { batchPartsMax } from "../../server/state/commands/batch.ts";
 import { retriesMax } from "../../server/state/commands/job-rows.ts";
-import { seriesValuesMax } from "../../server/state/commands/series.ts";
+import { seriesValuesMax } from "../../server/domains/series/state/series-command.ts";
 import { jsonDepthMax, jsonValuesMax } from "../../server/store/format/request-json.ts";
 import { scenario, shared } from "../e2e/scope.ts";
 import { documentOf } from "../server/api/access/described-operations.ts";

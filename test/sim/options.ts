@@ -3,7 +3,7 @@
 import { defaultLimits, type Limits } from "../../server/limits.ts";
 import type { ProcessOptions } from "../../lab/process/options.ts";
 import { Random } from "../raft/random.ts";
-import { smallTree } from "../server/state/series/drawn-series.ts";
+import { smallTree } from "../server/domains/series/state/drawn-series.ts";
 import type { QuietOptions } from "./quiet.ts";
 import type { Version } from "../../lab/state/versions.ts";
 

@@ -4,11 +4,11 @@
  */
 
 import { machineNumbers } from "../../server/state/commands/command-header.ts";
-import { encodeSeriesCommand } from "../../server/state/commands/series-codec.ts";
-import { bucketOf, type SeriesCommand } from "../../server/state/commands/series.ts";
+import { encodeSeriesCommand } from "../../server/domains/series/state/series-codec.ts";
+import { bucketOf, type SeriesCommand } from "../../server/domains/series/state/series-command.ts";
 import { isActive } from "../../server/state/features/known-features.ts";
-import { seriesKey } from "../../server/state/series/series-rows.ts";
-import { treeTopOf } from "../../server/state/series/tree-rows.ts";
+import { seriesKey } from "../../server/domains/series/state/series-rows.ts";
+import { treeTopOf } from "../../server/domains/series/state/tree-rows.ts";
 import type { SimProcess } from "../../lab/process/process.ts";
 import { claim } from "../../lab/world/trace.ts";
 import type { Random } from "../raft/random.ts";

@@ -18,7 +18,7 @@ import { rangeOf, type RowSelection } from "../../store/options.ts";
 import type { DenoPort } from "../../store/deno.ts";
 import type { KeyspacePort } from "../../store/keyspaces.ts";
 import type { ObjectPort } from "../../store/objects.ts";
-import type { SeriesPort } from "../../store/series.ts";
+import type { SeriesPort } from "../../domains/series/store/series-port.ts";
 import type { QueueName, SessionLists, SessionPort } from "../../store/sessions.ts";
 import type { Store } from "../../store/store.ts";
 import type { TokenPort } from "../../store/tokens.ts";

@@ -7,7 +7,7 @@
 import { noDenoOnShards } from "../../domains/deno/operations.ts";
 import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import { notApplied, type Failure } from "../../store/failure.ts";
-import type { SeriesPort } from "../../store/series.ts";
+import type { SeriesPort } from "../../domains/series/store/series-port.ts";
 import { namedIn } from "../../store/transaction-keys.ts";
 import { ReplicaStore, type ReplicaStoreOptions } from "../replica-store.ts";
 import { ShardRules } from "./shard-rules.ts";

@@ -48,8 +48,8 @@ import {
 } from "../../state/commands/transaction.ts";
 import { isInexact } from "../../state/commands/field-index.ts";
 import { rejectionCode } from "../../state/commands/rejection.ts";
-import { encodeSeriesCommand } from "../../state/commands/series-codec.ts";
-import type { SeriesCommand } from "../../state/commands/series.ts";
+import { encodeSeriesCommand } from "../../domains/series/state/series-codec.ts";
+import type { SeriesCommand } from "../../domains/series/state/series-command.ts";
 import { rejectionText } from "./rejection-text.ts";
 import type { ReplicaStatus } from "../loop/replica-status.ts";
 import { ofOperation } from "../../store/failure-reason.ts";

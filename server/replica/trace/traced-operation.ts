@@ -7,8 +7,8 @@ import {
 } from "../../state/commands/command-header.ts";
 import type { Command } from "../../state/commands/command.ts";
 import { duePrefix } from "../../state/commands/job-rows.ts";
-import { decodeSeriesCommand } from "../../state/commands/series-codec.ts";
-import type { SeriesCommand } from "../../state/commands/series.ts";
+import { decodeSeriesCommand } from "../../domains/series/state/series-codec.ts";
+import type { SeriesCommand } from "../../domains/series/state/series-command.ts";
 import type { TransactionOperation } from "../../state/commands/transaction.ts";
 import type { LogEntry } from "../../raft/entry.ts";
 import { commandOf } from "../../state/features/newer-entry.ts";

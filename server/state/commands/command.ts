@@ -36,7 +36,7 @@ import type {
   SeriesPointsResult,
   SeriesQuery,
   SeriesResult,
-} from "./series.ts";
+} from "../../domains/series/state/series-command.ts";
 import type { FailedResult, TransactionCommand, TransactionCommandResult } from "./transaction.ts";
 
 export interface PutCommand {

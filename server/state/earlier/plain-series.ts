@@ -1,9 +1,9 @@
 /** Series before the feature `series-blocks` (0.3). No value is pending: a command merges its values at once, into plain pages. */
 
-import { placesOf, type PageWriter } from "../series/bucket-page.ts";
-import { numberedValue } from "../series/open-buckets.ts";
-import { SeriesMerge } from "../series/series-merge.ts";
-import { deleteMerged, runSeriesCommand } from "../series/series.ts";
+import { placesOf, type PageWriter } from "../../domains/series/state/bucket-page.ts";
+import { numberedValue } from "../../domains/series/state/open-buckets.ts";
+import { SeriesMerge } from "../../domains/series/state/series-merge.ts";
+import { deleteMerged, runSeriesCommand } from "../../domains/series/state/series.ts";
 
 const pageWith: PageWriter = (before, added) => ({
   value: placesOf(before, added).slice(),

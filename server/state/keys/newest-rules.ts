@@ -8,7 +8,7 @@ import type { StreamOperation } from "../../domains/streams/state/stream.ts";
 import { indexRules, type IndexRules } from "../indexes/strict-indexes.ts";
 import { jobRules, type JobRules } from "../jobs/job-rules.ts";
 import type { RowReader } from "../rows/rows.ts";
-import { runSeriesCommand } from "../series/series.ts";
+import { runSeriesCommand } from "../../domains/series/state/series.ts";
 import { outlivesDeadline } from "./expire.ts";
 import { putProblem } from "./lease-operations.ts";
 import { remember, sweepRequests } from "./once.ts";

@@ -13,7 +13,7 @@ import {
   logLane,
   scheduleLane,
 } from "../../../server/state/commands/job-rows.ts";
-import { encodeSeriesCommand } from "../../../server/state/commands/series-codec.ts";
+import { encodeSeriesCommand } from "../../../server/domains/series/state/series-codec.ts";
 import { streamOperation } from "../../../server/domains/streams/state/stream.ts";
 import { prefixRange } from "../../../server/state/commands/key-range.ts";
 import {
@@ -27,7 +27,7 @@ import { partKey } from "../../../server/state/keys/joined-results.ts";
 import { leaseOfKey } from "../../../server/state/rows/hidden-rows.ts";
 import { archiveElections } from "../../../server/store/archive.ts";
 import { standbyElections } from "../../../server/store/standby.ts";
-import { DrawnSeries } from "../../server/state/series/drawn-series.ts";
+import { DrawnSeries } from "../../server/domains/series/state/drawn-series.ts";
 import { framed, utf8Bytes } from "../../storage/store-scene.ts";
 import { framedFor, SourceShard } from "./split-files.ts";
 

@@ -24,7 +24,7 @@ import { BackupBuilder } from "../../../storage/snapshots/backup-builder.ts";
 import { BackupReader } from "../../../storage/snapshots/backup-file.ts";
 import type { KeyValueStore } from "../../../storage/state/key-value-store.ts";
 import type { Scope } from "../../e2e/scope.ts";
-import { smallTree } from "../../server/state/series/drawn-series.ts";
+import { smallTree } from "../../server/domains/series/state/drawn-series.ts";
 import { driver, members, none, openedStore } from "../../storage/store-scene.ts";
 
 const clusterId = "c".repeat(32);

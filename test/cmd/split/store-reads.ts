@@ -9,13 +9,13 @@ import {
   type ShardLayout,
 } from "../../../client/wire/shard-key.ts";
 import { must } from "../../../server/base/assert.ts";
-import { planOf } from "../../../server/domains/series/plan.ts";
+import { planOf } from "../../../server/domains/series/store/plan.ts";
 import type { ExpiredResult, ListResult } from "../../../server/state/commands/command.ts";
 import { encodeIndexCommand } from "../../../server/state/commands/field-index.ts";
 import { prefixRange } from "../../../server/state/commands/key-range.ts";
 import { encodeResult } from "../../../server/state/commands/result-codec.ts";
 import type { Row } from "../../../server/state/commands/row.ts";
-import type { SeriesNamesResult } from "../../../server/state/commands/series.ts";
+import type { SeriesNamesResult } from "../../../server/domains/series/state/series-command.ts";
 import { indexListIn } from "../../../server/state/indexes/index-list.ts";
 import { entriesPrefix, textOf } from "../../../server/state/indexes/index-rows.ts";
 import { dueSlices } from "../../../server/state/indexes/slices.ts";
@@ -30,7 +30,7 @@ import {
   queuePrefix,
   tokenOfPlace,
 } from "../../../server/state/rows/hidden-rows.ts";
-import { keptLevelsIn, levelsKey } from "../../../server/state/series/series-levels.ts";
+import { keptLevelsIn, levelsKey } from "../../../server/domains/series/state/series-levels.ts";
 import { headKey, streamPrefix } from "../../../server/domains/streams/state/stream-rows.ts";
 import { sweepKey } from "../../../server/domains/streams/state/stream-sweep.ts";
 import type { KeyValueStore } from "../../../storage/state/key-value-store.ts";

@@ -6,7 +6,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { recordedName } from "../../../cmd/archive/read/heads.ts";
-import { treeKey } from "../../../server/state/series/tree-rows.ts";
+import { treeKey } from "../../../server/domains/series/state/tree-rows.ts";
 import { ArchiveScene, clientOfCluster, patienceMs } from "../archive/scene.ts";
 import { programOf } from "../bank-copies.ts";
 import { Cluster, type ClusterNode } from "../cluster.ts";

@@ -13,7 +13,7 @@ import { decodeResult, encodeResult } from "../../../server/state/commands/resul
 import {
   decodeSeriesCommand,
   encodeSeriesCommand,
-} from "../../../server/state/commands/series-codec.ts";
+} from "../../../server/domains/series/state/series-codec.ts";
 import { transactionOf } from "../../../server/state/commands/transaction.ts";
 import { Random } from "../../raft/random.ts";
 import { StoredSamples } from "./stored-samples.ts";

@@ -7,7 +7,7 @@
 import type { NodeId } from "../../../raft/entry.ts";
 import { wantedVoters, type VoteHandover } from "../../../replica/members/member-change.ts";
 import type { Catalog, Shard } from "../../../state/catalog/catalog.ts";
-import { stepText } from "../../../store/format/series-json.ts";
+import { stepText } from "../../series/store/series-json.ts";
 import type { Absences } from "./absences.ts";
 import { liveShards, nameOfShard, nodesInMaintenance } from "../placement/catalog-views.ts";
 import type { ClusterSurvey } from "../health/default-survey.ts";

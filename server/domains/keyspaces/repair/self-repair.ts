@@ -18,7 +18,7 @@ import type { NodeId } from "../../../raft/entry.ts";
 import type { VoteHandover } from "../../../replica/members/member-change.ts";
 import type { ClusterAnswer } from "../../../replica/members/membership.ts";
 import { evictedNodes, type Catalog, type RepairDecision } from "../../../state/catalog/catalog.ts";
-import { stepText } from "../../../store/format/series-json.ts";
+import { stepText } from "../../series/store/series-json.ts";
 import type { RepairState } from "../../../store/keyspaces.ts";
 import { Absences } from "./absences.ts";
 import { decisionsIn, movesBetween, nodesInMaintenance } from "../placement/catalog-views.ts";

@@ -12,10 +12,13 @@ import {
 import {
   decodeSeriesCommand,
   encodeSeriesCommand,
-} from "../../../../server/state/commands/series-codec.ts";
-import { bucketOf, type SeriesCommand } from "../../../../server/state/commands/series.ts";
+} from "../../../../server/domains/series/state/series-codec.ts";
+import {
+  bucketOf,
+  type SeriesCommand,
+} from "../../../../server/domains/series/state/series-command.ts";
 import { machines } from "../../../../server/state/machines.ts";
-import { levelsKey } from "../../../../server/state/series/series-levels.ts";
+import { levelsKey } from "../../../../server/domains/series/state/series-levels.ts";
 import { nodeId } from "../../../../server/raft/entry.ts";
 import { SimulatedNodes } from "../../nodes-scene.ts";
 import { untilSettled, storeOf } from "../../simulated-store.ts";

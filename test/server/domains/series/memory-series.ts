@@ -3,12 +3,12 @@
 import { MapRows } from "../../../../lab/state/map-rows.ts";
 import type { Row } from "../../../../server/state/commands/row.ts";
 import { answerQuery } from "../../../../server/state/answer-query.ts";
-import { runSeriesCommand } from "../../../../server/state/series/series.ts";
+import { runSeriesCommand } from "../../../../server/domains/series/state/series.ts";
 import { must } from "../../../../server/base/assert.ts";
 import type { Index } from "../../../../server/raft/entry.ts";
-import { ReplicaSeries } from "../../../../server/domains/series/replica-series.ts";
-import type { SeriesReading } from "../../../../server/store/series.ts";
-import { smallTree } from "../../state/series/drawn-series.ts";
+import { ReplicaSeries } from "../../../../server/domains/series/store/replica-series.ts";
+import type { SeriesReading } from "../../../../server/domains/series/store/series-port.ts";
+import { smallTree } from "./state/drawn-series.ts";
 
 export class MemorySeries {
   readonly rows = new Map<string, Row>();

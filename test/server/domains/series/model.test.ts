@@ -7,9 +7,9 @@ import {
   bucketOf,
   type SeriesPoint,
   type SeriesValue,
-} from "../../../../server/state/commands/series.ts";
+} from "../../../../server/domains/series/state/series-command.ts";
 import { must } from "../../../../server/base/assert.ts";
-import { levels } from "../../../../server/state/series/series-levels.ts";
+import { levels } from "../../../../server/domains/series/state/series-levels.ts";
 import { MemorySeries } from "./memory-series.ts";
 
 const minuteMs = 60_000;

@@ -1,0 +1,14 @@
+/** Lists series. A series exists if it has a row, or pending values. */
+
+import { compareKeys, type KeyRange } from "../../../state/commands/key-range.ts";
+import { firstKeysIn, type RowReader } from "../../../state/rows/rows.ts";
+import { pendingNamesIn } from "./pending-reading.ts";
+import { seriesKey, seriesNameOf } from "./series-rows.ts";
+
+/** The first `max` names in `range`, in order. */
+export function seriesNamesIn(rows: RowReader, { start, end }: KeyRange, max: number): string[] {
+  const keys = firstKeysIn(rows, { start: seriesKey(start), end: seriesKey(end) }, max);
+  const merged = keys.map(seriesNameOf);
+  const pending = pendingNamesIn(rows, { start, end: merged[max - 1] ?? end }, max);
+  return [...new Set([...merged, ...pending])].sort(compareKeys).slice(0, max);
+}
