@@ -2,7 +2,7 @@
 
 import { sortedDeclarations, type Declaration } from "../api/operations/command.ts";
 import { keyDeclarations } from "../domains/keys/operations.ts";
-import { denoDeclarations } from "../domains/deno/operations.ts";
+import { denoDeclarations } from "../domains/deno/routes/operations.ts";
 import { leaseDeclarations } from "../domains/leases/operations.ts";
 import { addJobOperation, jobDeclarations } from "../domains/jobs/operations.ts";
 import { seriesDeclarations } from "../domains/series/routes/commands.ts";

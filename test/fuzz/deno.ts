@@ -1,7 +1,7 @@
 /** Messages of Deno KV clients, damaged: each is executed whole, or rejected, and then nothing was written. */
 
 import * as assert from "uvu/assert";
-import { readMessage } from "../../server/domains/deno/messages.ts";
+import { readMessage } from "../../server/domains/deno/store/messages.ts";
 import { client } from "../server/asker.ts";
 import { mutate } from "./mutation.ts";
 import type { Tape } from "./tape.ts";

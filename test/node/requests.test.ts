@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Gate } from "../../server/api/access/gate.ts";
-import { DenoDatabases } from "../../server/domains/deno/databases.ts";
+import { DenoDatabases } from "../../server/domains/deno/store/databases.ts";
 import { AcceptorHandshake } from "../../server/replica/peers/handshake.ts";
 import { PeerEncoder } from "../../server/replica/peers/peer-codec.ts";
 import { AssertionError } from "../../server/base/assert.ts";

@@ -5,7 +5,7 @@
  */
 
 import { encodeCommand } from "../../server/state/commands/command-codec.ts";
-import type { DenoMutation, DenoWriteCommand } from "../../server/state/commands/deno-write.ts";
+import type { DenoMutation, DenoWriteCommand } from "../../server/domains/deno/state/deno-write.ts";
 import { prefixRange } from "../../server/state/commands/key-range.ts";
 import {
   transactionOf,

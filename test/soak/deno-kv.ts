@@ -82,7 +82,7 @@ async function count(
   const deno = [join(root, "node_modules/.bin/deno"), "run", "-A", "--unstable-kv"];
   const writers = new KvProcess(scope, {
     name: "the writers",
-    command: [...mounted, ...deno, join(root, "test/e2e/deno-kv/writers.ts"), url],
+    command: [...mounted, ...deno, join(root, "test/server/domains/deno/e2e/writers.ts"), url],
     environment: { DENO_KV_ACCESS_TOKEN: "any" },
     input: "pipe",
   });

@@ -572,7 +572,7 @@ test("the start of the program, and of a node, loads nothing slow that it may no
 });
 
 test("the start of the program loads the declarations of exports and of Deno KV without their work", () => {
-  const work = ["cmd/transfer/export.ts", "server/domains/deno/databases.ts"];
+  const work = ["cmd/transfer/export.ts", "server/domains/deno/store/databases.ts"];
   const atStart = loadedBy("cmd/program.ts");
   assert.equal(
     work.filter((path) => atStart.includes(path)),

@@ -1,7 +1,7 @@
 /** Everything that a request over HTTP can reach. The gate gives each request its own view of it (`gate.ts`). */
 
 import type { BackupPort } from "../../store/backup.ts";
-import type { DenoPort } from "../../store/deno.ts";
+import type { DenoPort } from "../../domains/deno/store/deno-port.ts";
 import type { Result } from "../../store/failure.ts";
 import type { KeyspacePort } from "../../store/keyspaces.ts";
 import type { SourcePort, StandbyPort } from "../../store/standby.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { MemberChange, MembersAnswer } from "../../store/cluster.ts";
-import type { DenoPort } from "../../store/deno.ts";
+import type { DenoPort } from "../../domains/deno/store/deno-port.ts";
 import type { Store } from "../../store/store.ts";
 import type { ClientPort, OperationsPort } from "./client-port.ts";
 import { notApplied, type Failure } from "../../store/failure.ts";

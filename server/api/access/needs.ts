@@ -15,7 +15,7 @@ import { streamOfKey, streamRowsPrefix } from "../../domains/streams/state/strea
 import { archiveElections } from "../../store/archive.ts";
 import type { ClusterPort } from "../../store/cluster.ts";
 import { rangeOf, type RowSelection } from "../../store/options.ts";
-import type { DenoPort } from "../../store/deno.ts";
+import type { DenoPort } from "../../domains/deno/store/deno-port.ts";
 import type { KeyspacePort } from "../../store/keyspaces.ts";
 import type { ObjectPort } from "../../store/objects.ts";
 import type { SeriesPort } from "../../domains/series/store/series-port.ts";

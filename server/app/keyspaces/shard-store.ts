@@ -4,7 +4,7 @@
  * is never stored on a wrong shard, whichever node has chosen the shard. Rights are checked before.
  */
 
-import { noDenoOnShards } from "../../domains/deno/operations.ts";
+import { noDenoOnShards } from "../../domains/deno/routes/operations.ts";
 import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import { notApplied, type Failure } from "../../store/failure.ts";
 import type { SeriesPort } from "../../domains/series/store/series-port.ts";

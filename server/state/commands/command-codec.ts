@@ -41,7 +41,7 @@ import {
   linkedDenoCode,
   readDenoWrite,
   readLinkedDenoWrite,
-} from "./deno-codec.ts";
+} from "../../domains/deno/state/deno-codec.ts";
 import { fieldBytes, int64Bytes, isKey, Reader, textFieldBytes, Writer } from "./msgpack.ts";
 import {
   isReadOperation,

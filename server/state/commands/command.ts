@@ -27,7 +27,7 @@
 
 import type { Index } from "../../raft/entry.ts";
 import type { BatchCommand, BatchResult } from "./batch.ts";
-import type { DenoWriteCommand, DenoWriteResult } from "./deno-write.ts";
+import type { DenoWriteCommand, DenoWriteResult } from "../../domains/deno/state/deno-write.ts";
 import type { KeyRange } from "./key-range.ts";
 import type { Row } from "./row.ts";
 import type {

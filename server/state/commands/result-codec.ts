@@ -17,7 +17,7 @@ import {
   denoMutationsMax,
   denoRejections,
   type DenoWriteResult,
-} from "./deno-write.ts";
+} from "../../domains/deno/state/deno-write.ts";
 import { bytesPerUnit, Reader, Writer } from "./msgpack.ts";
 import {
   indexReasons,

@@ -16,7 +16,7 @@ import type {
   PlainCommand,
   PutCommand,
 } from "../commands/command.ts";
-import { writeDeno } from "../deno/deno-execution.ts";
+import { writeDeno } from "../../domains/deno/state/deno-execution.ts";
 import { expire } from "./expire.ts";
 import { mayBeOfJob } from "../commands/job-rows.ts";
 import { findRequest } from "./joined-results.ts";

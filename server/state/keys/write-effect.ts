@@ -9,7 +9,7 @@
 import type { Index } from "../../raft/entry.ts";
 import { decodeCommand } from "../commands/command-codec.ts";
 import type { CommandResult, OnceCommand, PlainCommand } from "../commands/command.ts";
-import { denoPrefix } from "../commands/deno-write.ts";
+import { denoPrefix } from "../../domains/deno/state/deno-write.ts";
 import { JobOverlay } from "../jobs/job-overlay.ts";
 import { isRefill } from "../jobs/job-record.ts";
 import { JobView, stateRowOf } from "../jobs/job-view.ts";

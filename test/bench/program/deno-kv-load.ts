@@ -1,6 +1,6 @@
 /** Sets and gets through Deno's own client. Arguments: the URL, seconds for each kind, and calls at a time. */
 
-import { openDenoKv } from "../../e2e/deno-kv/open.ts";
+import { openDenoKv } from "../../server/domains/deno/e2e/open.ts";
 
 const [url = "", seconds = "4", calls = "64"] = process.argv.slice(2);
 const kv = await openDenoKv(url);

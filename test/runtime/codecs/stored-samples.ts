@@ -4,7 +4,7 @@
  * never change.
  */
 
-import { denoRejections } from "../../../server/state/commands/deno-write.ts";
+import { denoRejections } from "../../../server/domains/deno/state/deno-write.ts";
 import { rejectionReasons } from "../../../server/state/commands/rejection.ts";
 import type { Random } from "../../raft/random.ts";
 

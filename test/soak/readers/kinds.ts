@@ -1,8 +1,8 @@
 /** Every kind of read at its largest size, and the data that it reads. */
 
-import { encodeProtobuf } from "../../../server/domains/deno/protobuf.ts";
+import { encodeProtobuf } from "../../../server/domains/deno/store/protobuf.ts";
 import { keyBytesMax, valueBytesMax } from "../../../server/state/commands/row.ts";
-import { denoValueBytesMax } from "../../../server/state/commands/deno-write.ts";
+import { denoValueBytesMax } from "../../../server/domains/deno/state/deno-write.ts";
 import type { CrowdRequest } from "./crowd.ts";
 
 /** Sends a request below the prefix of a keyspace, and throws unless it succeeds. */

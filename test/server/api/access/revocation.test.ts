@@ -11,7 +11,7 @@ import { Gate } from "../../../../server/api/access/gate.ts";
 import { notValid } from "../../../../server/api/access/refusals.ts";
 import { must } from "../../../../server/base/assert.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
-import { DenoDatabases } from "../../../../server/domains/deno/databases.ts";
+import { DenoDatabases } from "../../../../server/domains/deno/store/databases.ts";
 import { JobQueues } from "../../../../server/domains/jobs/job-queues.ts";
 import { ReplicaStore } from "../../../../server/app/replica-store.ts";
 import { watchesOf } from "../../../../server/replica/requests/watching.ts";

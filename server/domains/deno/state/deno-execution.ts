@@ -1,9 +1,9 @@
 /** Executes writes to Deno KV databases (`deno-write.ts`). */
 
-import type { Index } from "../../raft/entry.ts";
-import { unreachable } from "../../base/assert.ts";
-import { storedDate } from "../commands/dates.ts";
-import { jobToken, rowsOfJob } from "../commands/job-rows.ts";
+import type { Index } from "../../../raft/entry.ts";
+import { unreachable } from "../../../base/assert.ts";
+import { storedDate } from "../../../state/commands/dates.ts";
+import { jobToken, rowsOfJob } from "../../../state/commands/job-rows.ts";
 import {
   denoPrefix,
   denoQueue,
@@ -14,8 +14,8 @@ import {
   type DenoValue,
   type DenoWriteCommand,
   type DenoWriteResult,
-} from "../commands/deno-write.ts";
-import { hasRoomFor, Overlay, type RowReader, type Rows } from "../rows/rows.ts";
+} from "./deno-write.ts";
+import { hasRoomFor, Overlay, type RowReader, type Rows } from "../../../state/rows/rows.ts";
 import { readV8Number, writeV8Number } from "./v8-number.ts";
 
 export function writeDeno(

@@ -3,14 +3,14 @@
 import * as library from "@deno/kv";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { fetcherOf, openKv } from "../../client/adapters/deno-kv.ts";
-import { connect, KvError, type Client } from "../../client/client.ts";
-import { decodeV8 } from "../../client/v8/reader.ts";
-import { encodeV8 } from "../../client/v8/writer.ts";
-import { otherCluster } from "../../server/api/access/cluster-guard.ts";
-import { untilHolds } from "../server/until-holds.ts";
-import { kvErrorOf } from "./errors.ts";
-import { withStore } from "./store.ts";
+import { fetcherOf, openKv } from "../../../../../client/adapters/deno-kv.ts";
+import { connect, KvError, type Client } from "../../../../../client/client.ts";
+import { decodeV8 } from "../../../../../client/v8/reader.ts";
+import { encodeV8 } from "../../../../../client/v8/writer.ts";
+import { otherCluster } from "../../../../../server/api/access/cluster-guard.ts";
+import { untilHolds } from "../../../until-holds.ts";
+import { kvErrorOf } from "../../../../client/errors.ts";
+import { withStore } from "../../../../client/store.ts";
 
 /** The way of the watches to the server. Other requests always pass. */
 class WatchLine {

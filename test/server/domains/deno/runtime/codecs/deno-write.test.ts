@@ -7,7 +7,7 @@ import {
   decodeCommand,
   encodeCommand,
   takesRoom,
-} from "../../../server/state/commands/command-codec.ts";
+} from "../../../../../../server/state/commands/command-codec.ts";
 import {
   denoPrefix,
   versionstampText,
@@ -15,15 +15,21 @@ import {
   type DenoValue,
   type DenoWriteCommand,
   type DenoWriteResult,
-} from "../../../server/state/commands/deno-write.ts";
-import { dateMsMax, dateMsMin, dateOf } from "../../../server/state/commands/dates.ts";
-import { decodeResult, encodeResult } from "../../../server/state/commands/result-codec.ts";
-import type { Row } from "../../../server/state/commands/row.ts";
-import { index } from "../../../server/raft/entry.ts";
-import { writeDeno } from "../../../server/state/deno/deno-execution.ts";
-import { readV8Number, writeV8Number } from "../../../server/state/deno/v8-number.ts";
-import { MapRows } from "../../../lab/state/map-rows.ts";
-import { Random } from "../../raft/random.ts";
+} from "../../../../../../server/domains/deno/state/deno-write.ts";
+import { dateMsMax, dateMsMin, dateOf } from "../../../../../../server/state/commands/dates.ts";
+import {
+  decodeResult,
+  encodeResult,
+} from "../../../../../../server/state/commands/result-codec.ts";
+import type { Row } from "../../../../../../server/state/commands/row.ts";
+import { index } from "../../../../../../server/raft/entry.ts";
+import { writeDeno } from "../../../../../../server/domains/deno/state/deno-execution.ts";
+import {
+  readV8Number,
+  writeV8Number,
+} from "../../../../../../server/domains/deno/state/v8-number.ts";
+import { MapRows } from "../../../../../../lab/state/map-rows.ts";
+import { Random } from "../../../../../raft/random.ts";
 
 const u64 = (value: bigint): DenoValue => {
   const data = new Uint8Array(8);

@@ -14,32 +14,32 @@
 
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
-import { fingerprintBytes } from "../../state/commands/command.ts";
-import type { DenoRejection, DenoWriteResult } from "../../state/commands/deno-write.ts";
-import { bytesOfText, denoPrefix } from "../../state/commands/deno-write.ts";
-import { rowBytesOf } from "../../state/commands/result-bytes.ts";
-import type { Row } from "../../state/commands/row.ts";
+import { fingerprintBytes } from "../../../state/commands/command.ts";
+import type { DenoRejection, DenoWriteResult } from "../state/deno-write.ts";
+import { bytesOfText, denoPrefix } from "../state/deno-write.ts";
+import { rowBytesOf } from "../../../state/commands/result-bytes.ts";
+import type { Row } from "../../../state/commands/row.ts";
 import {
   unbuffered,
   type HttpAnswer,
   type RequestHead,
   type Requester,
-} from "../../api/http/answer.ts";
-import { parseRequestJson } from "../../store/format/request-json.ts";
-import { BodyPieces, wholeBodyBytesMax } from "../../api/http/pieces.ts";
-import { problemAnswer } from "../../api/http/problem.ts";
-import type { Random } from "../../ports.ts";
-import { must, unreachable } from "../../base/assert.ts";
-import type { AtomicWrite, DenoPort, WatchedStates } from "../../store/deno.ts";
-import { badRequest, withoutTokens, httpStatusOf, type Failure } from "../../store/failure.ts";
-import { shortLifePrefix, type WriteOptions } from "../../store/options.ts";
+} from "../../../api/http/answer.ts";
+import { parseRequestJson } from "../../../store/format/request-json.ts";
+import { BodyPieces, wholeBodyBytesMax } from "../../../api/http/pieces.ts";
+import { problemAnswer } from "../../../api/http/problem.ts";
+import type { Random } from "../../../ports.ts";
+import { must, unreachable } from "../../../base/assert.ts";
+import type { AtomicWrite, DenoPort, WatchedStates } from "../store/deno-port.ts";
+import { badRequest, withoutTokens, httpStatusOf, type Failure } from "../../../store/failure.ts";
+import { shortLifePrefix, type WriteOptions } from "../../../store/options.ts";
 import {
   encodingNumber,
   readMessage,
   readOutputPieces,
   writeMessage,
   type KvEntry,
-} from "./messages.ts";
+} from "../store/messages.ts";
 
 export type DenoAction = "metadata" | "snapshot_read" | "atomic_write" | "atomic_writes" | "watch";
 

@@ -4,12 +4,12 @@ import { symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Cluster, electionMs } from "./cluster.ts";
-import { root } from "./executable.ts";
-import { KvProcess } from "./process.ts";
-import { aimed, readmePrograms } from "./readme-programs.ts";
-import { scenario, type Scope } from "./scope.ts";
-import { until } from "./wait.ts";
+import { Cluster, electionMs } from "../../../../e2e/cluster.ts";
+import { root } from "../../../../e2e/executable.ts";
+import { KvProcess } from "../../../../e2e/process.ts";
+import { aimed, readmePrograms } from "../../../../e2e/readme-programs.ts";
+import { scenario, type Scope } from "../../../../e2e/scope.ts";
+import { until } from "../../../../e2e/wait.ts";
 
 const exerciseMs = 60_000;
 /** The runtimes have to compile the source of two nodes. */

@@ -22,17 +22,17 @@ import {
   type DenoValue,
   type DenoWriteCommand,
   type DenoWriteResult,
-} from "../../state/commands/deno-write.ts";
-import { writeLinked } from "../../replica/requests/batch-chain.ts";
-import { batchTransactionsMax } from "../../state/commands/batch.ts";
-import { ttlMsMax, type Query, type QueryResult } from "../../state/commands/command.ts";
-import { dateMsMax, dateMsMin } from "../../state/commands/dates.ts";
-import { prefixRange } from "../../state/commands/key-range.ts";
-import type { Need } from "../../state/port/prefetch.ts";
-import { needsOfQuery } from "../../state/needs.ts";
-import type { Row } from "../../state/commands/row.ts";
-import { assert } from "../../base/assert.ts";
-import type { Clock } from "../../ports.ts";
+} from "../state/deno-write.ts";
+import { writeLinked } from "../../../replica/requests/batch-chain.ts";
+import { batchTransactionsMax } from "../../../state/commands/batch.ts";
+import { ttlMsMax, type Query, type QueryResult } from "../../../state/commands/command.ts";
+import { dateMsMax, dateMsMin } from "../../../state/commands/dates.ts";
+import { prefixRange } from "../../../state/commands/key-range.ts";
+import type { Need } from "../../../state/port/prefetch.ts";
+import { needsOfQuery } from "../../../state/needs.ts";
+import type { Row } from "../../../state/commands/row.ts";
+import { assert } from "../../../base/assert.ts";
+import type { Clock } from "../../../ports.ts";
 import type {
   AtomicWrite,
   DenoPort,
@@ -40,15 +40,15 @@ import type {
   Mutation,
   ReadRange,
   WatchedStates,
-} from "../../store/deno.ts";
-import { badRequest, notApplied, type Failure, type Result } from "../../store/failure.ts";
-import type { WriteOptions } from "../../store/options.ts";
-import { lacksResponseRoom } from "../../budget/response-budget.ts";
-import type { WatchAnswer } from "../../store/watching.ts";
+} from "./deno-port.ts";
+import { badRequest, notApplied, type Failure, type Result } from "../../../store/failure.ts";
+import type { WriteOptions } from "../../../store/options.ts";
+import { lacksResponseRoom } from "../../../budget/response-budget.ts";
+import type { WatchAnswer } from "../../../store/watching.ts";
 
 import { encodings, readMessage } from "./messages.ts";
-import { delay } from "../../base/delay.ts";
-import type { AnswerOfQuery } from "../../replica/requests/metered-reads.ts";
+import { delay } from "../../../base/delay.ts";
+import type { AnswerOfQuery } from "../../../replica/requests/metered-reads.ts";
 
 type Ranges = { readonly ranges: readonly (readonly Row[])[] };
 

@@ -2,10 +2,14 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { denoWriteBytes, failedChecksIn } from "../../../client/deno/atomic-write.ts";
-import { enqueuedIn } from "../../../client/deno/enqueued.ts";
-import { denoKeyOf, partsOfDenoKey, type DenoKey } from "../../../client/deno/key-parts.ts";
-import { fieldsIn, messageOf, packedOf } from "../../../client/deno/message.ts";
+import { denoWriteBytes, failedChecksIn } from "../../../../../../client/deno/atomic-write.ts";
+import { enqueuedIn } from "../../../../../../client/deno/enqueued.ts";
+import {
+  denoKeyOf,
+  partsOfDenoKey,
+  type DenoKey,
+} from "../../../../../../client/deno/key-parts.ts";
+import { fieldsIn, messageOf, packedOf } from "../../../../../../client/deno/message.ts";
 
 const bytesOf = (hex: string): Uint8Array => Uint8Array.from(Buffer.from(hex, "hex"));
 

@@ -1,12 +1,12 @@
 /**
  * Deno KV databases: keys are lists of values, which the clients encode as bytes. The types follow the messages of the
- * clients (`server/domains/deno/messages.ts`).
+ * clients (`server/domains/deno/store/messages.ts`).
  */
 
-import type { DenoWriteResult } from "../state/commands/deno-write.ts";
-import type { Row } from "../state/commands/row.ts";
-import type { Result } from "./failure.ts";
-import type { WriteOptions } from "./options.ts";
+import type { DenoWriteResult } from "../state/deno-write.ts";
+import type { Row } from "../../../state/commands/row.ts";
+import type { Result } from "../../../store/failure.ts";
+import type { WriteOptions } from "../../../store/options.ts";
 
 export interface DenoWriteOptions extends Pick<
   WriteOptions,

@@ -4,9 +4,9 @@
  * encoded.
  */
 
-import type { ChainLink } from "./batch.ts";
+import type { ChainLink } from "../../../state/commands/batch.ts";
 import { Buffer } from "node:buffer";
-import type { Index } from "../../raft/entry.ts";
+import type { Index } from "../../../raft/entry.ts";
 
 export const denoChecksMax = 100;
 export const denoMutationsMax = 1_000;

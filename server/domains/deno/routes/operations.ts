@@ -4,20 +4,20 @@
  */
 
 import * as v from "valibot";
-import { isBytes } from "../../../client/wire/realms.ts";
-import { otherCluster } from "../../api/access/cluster-guard.ts";
-import type { GateAnswer } from "../../api/access/gate.ts";
-import { idempotencyOf } from "../../api/headers.ts";
-import { jsonKind } from "../../api/operations/answer-kinds.ts";
-import { answerBytesTypes, anyBytesTypes } from "../../api/operations/byte-types.ts";
-import { operation, type Declaration } from "../../api/operations/command.ts";
-import { foreignFailure, mayNameAnyHost } from "../../api/operations/dispatcher.ts";
-import type { HttpOptions } from "../../api/operations/http-options.ts";
-import { answerInKeyspace } from "../../api/operations/keyspace-request.ts";
-import type { Arrived, HttpOperation, OperationAnswer } from "../../api/operations/operation.ts";
-import type { Resource } from "../../api/operations/routes.ts";
-import { queryOf } from "../../store/format/key-path.ts";
-import type { DenoPort } from "../../store/deno.ts";
+import { isBytes } from "../../../../client/wire/realms.ts";
+import { otherCluster } from "../../../api/access/cluster-guard.ts";
+import type { GateAnswer } from "../../../api/access/gate.ts";
+import { idempotencyOf } from "../../../api/headers.ts";
+import { jsonKind } from "../../../api/operations/answer-kinds.ts";
+import { answerBytesTypes, anyBytesTypes } from "../../../api/operations/byte-types.ts";
+import { operation, type Declaration } from "../../../api/operations/command.ts";
+import { foreignFailure, mayNameAnyHost } from "../../../api/operations/dispatcher.ts";
+import type { HttpOptions } from "../../../api/operations/http-options.ts";
+import { answerInKeyspace } from "../../../api/operations/keyspace-request.ts";
+import type { Arrived, HttpOperation, OperationAnswer } from "../../../api/operations/operation.ts";
+import type { Resource } from "../../../api/operations/routes.ts";
+import { queryOf } from "../../../store/format/key-path.ts";
+import type { DenoPort } from "../store/deno-port.ts";
 import {
   badRequest,
   bugFailure,
@@ -25,8 +25,8 @@ import {
   invalidValue,
   notApplied,
   type Failure,
-} from "../../store/failure.ts";
-import { documented, optionalField, type Field } from "../../store/field.ts";
+} from "../../../store/failure.ts";
+import { documented, optionalField, type Field } from "../../../store/field.ts";
 import {
   answerData,
   answerDenoWatch,

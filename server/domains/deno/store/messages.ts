@@ -1,7 +1,7 @@
 /** The messages of KV Connect, the protocol of Deno KV's clients. `protobuf.ts` encodes them. */
 
-import type { Row } from "../../state/commands/row.ts";
-import type { AtomicWrite, ReadRange } from "../../store/deno.ts";
+import type { Row } from "../../../state/commands/row.ts";
+import type { AtomicWrite, ReadRange } from "./deno-port.ts";
 import type * as protobuf from "./protobuf.ts";
 
 /** The messages that a client sends. */

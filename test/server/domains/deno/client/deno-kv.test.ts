@@ -3,15 +3,15 @@
 import * as library from "@deno/kv";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { openKv } from "../../client/adapters/deno-kv.ts";
-import { connect } from "../../client/client.ts";
-import { enqueuedIn } from "../../client/deno/enqueued.ts";
-import { decodeV8 } from "../../client/v8/reader.ts";
-import { encodeV8 } from "../../client/v8/writer.ts";
-import { until } from "../e2e/wait.ts";
-import type { TestStore } from "../server/test-store.ts";
-import { inKeyForm } from "../server/state/key-form.ts";
-import { withStore } from "./store.ts";
+import { openKv } from "../../../../../client/adapters/deno-kv.ts";
+import { connect } from "../../../../../client/client.ts";
+import { enqueuedIn } from "../../../../../client/deno/enqueued.ts";
+import { decodeV8 } from "../../../../../client/v8/reader.ts";
+import { encodeV8 } from "../../../../../client/v8/writer.ts";
+import { until } from "../../../../e2e/wait.ts";
+import type { TestStore } from "../../../test-store.ts";
+import { inKeyForm } from "../../../state/key-form.ts";
+import { withStore } from "../../../../client/store.ts";
 
 type Database = Awaited<ReturnType<typeof openKv<library.Kv>>>;
 

@@ -3,9 +3,9 @@
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { DenoFile } from "../../cmd/transfer/deno-file.ts";
-import { mustRun } from "../e2e/package.ts";
-import { scenario } from "../e2e/scope.ts";
+import { DenoFile } from "../../../../../cmd/transfer/deno-file.ts";
+import { mustRun } from "../../../../e2e/package.ts";
+import { scenario } from "../../../../e2e/scope.ts";
 
 scenario("a file of Deno KV gives its rows and its queue", async (scope) => {
   const directory = scope.temporaryDirectory();

@@ -4,8 +4,8 @@
  * the stored form of `dates.ts`.
  */
 
-import { requestKeyBytesMax, ttlMsMax } from "./command.ts";
-import { dateMsMax, dateMsMin, dateOf, storedDate } from "./dates.ts";
+import { requestKeyBytesMax, ttlMsMax } from "../../../state/commands/command.ts";
+import { dateMsMax, dateMsMin, dateOf, storedDate } from "../../../state/commands/dates.ts";
 import {
   bytesOfText,
   denoChecksMax,
@@ -17,8 +17,8 @@ import {
   type DenoValue,
   type DenoWriteCommand,
 } from "./deno-write.ts";
-import { Writer, type Reader } from "./msgpack.ts";
-import { valueBytesMax } from "./row.ts";
+import { Writer, type Reader } from "../../../state/commands/msgpack.ts";
+import { valueBytesMax } from "../../../state/commands/row.ts";
 
 export const denoCode = 7;
 /** `[11, after or nil, hasNext, database, checks, mutations]`: a write in a chain. */
