@@ -1,12 +1,12 @@
 /** The children that get each kind of hidden row. A kind without a rule stops the split, because its rows might be lost. */
 
 import { revisionsOfShard, shardOfSelection } from "../../client/wire/shard-key.ts";
-import { definitionText } from "../../server/domains/indexes/index-text.ts";
+import { definitionText } from "../../server/domains/indexes/store/index-text.ts";
 import { dueKey, duePrefix, jobGroupLanes } from "../../server/state/commands/job-rows.ts";
 import { firstKey } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
-import type { IndexList, StoredIndex } from "../../server/state/indexes/index-list.ts";
-import { textOf } from "../../server/state/indexes/index-rows.ts";
+import type { IndexList, StoredIndex } from "../../server/domains/indexes/state/index-list.ts";
+import { textOf } from "../../server/domains/indexes/state/index-rows.ts";
 import { migrationRow } from "../../server/state/jobs/job-migration.ts";
 import { encodeRecord, jobInRecord } from "../../server/state/jobs/job-record.ts";
 import { jobStateIn } from "../../server/state/jobs/job-state.ts";

@@ -8,8 +8,8 @@ import {
   blockedAdvice,
   definitionText,
   stateText,
-} from "../../server/domains/indexes/index-text.ts";
-import { listIndexes } from "../../server/domains/indexes/operations.ts";
+} from "../../server/domains/indexes/store/index-text.ts";
+import { listIndexes } from "../../server/domains/indexes/routes/operations.ts";
 import { listKeyspaces } from "../../server/domains/keyspaces/operations.ts";
 import { defaultReplicas } from "../../server/domains/keyspaces/placement/decisions.ts";
 import { replicasOnNodeMax } from "../../server/domains/keyspaces/placement/placement.ts";

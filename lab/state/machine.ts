@@ -51,7 +51,7 @@ import { lastingOf, MapRows, type Lasting } from "./map-rows.ts";
 import type { CommittedChanges } from "./changes.ts";
 import { readTrial, type Version } from "./versions.ts";
 import { SavedRows, type VolatileRecovery } from "./saved-rows.ts";
-import { IndexWork } from "../../server/state/indexes/indexed-values.ts";
+import { IndexWork } from "../../server/domains/indexes/state/indexed-values.ts";
 
 interface Bookkeeping {
   readonly applied: AppliedState;

@@ -5,7 +5,7 @@ import type { Row, RowRevisions } from "../../server/state/commands/row.ts";
 import { Deadlines } from "../../server/state/rows/deadlines.ts";
 import { compareKeys, type KeyRange } from "../../server/state/commands/key-range.ts";
 import { LeasedKeys } from "../../server/state/rows/leased-keys.ts";
-import { QueuedRemovals } from "../../server/state/rows/queued-removals.ts";
+import { QueuedRemovals } from "../../server/domains/indexes/state/queued-removals.ts";
 import {
   rowOf,
   withTtl,

@@ -16,7 +16,7 @@ import { showShardMap } from "../domains/keyspaces/shard-map.ts";
 import { streamDeclarations } from "../domains/streams/routes/operations.ts";
 import { streamToolDeclarations } from "../domains/streams/routes/commands.ts";
 import { nodeDeclarations } from "./node-operations.ts";
-import { indexDeclarations } from "../domains/indexes/commands.ts";
+import { indexDeclarations } from "../domains/indexes/routes/commands.ts";
 
 /** Every keyspace has these paths. */
 const ofKeyspaces = (declarations: readonly Declaration[]): Declaration[] =>

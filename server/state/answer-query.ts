@@ -15,7 +15,7 @@ import { transact } from "./keys/transact.ts";
 import { newestRules } from "./keys/newest-rules.ts";
 import { seriesNamesIn } from "../domains/series/state/series-names.ts";
 import { lookUpSeries } from "../domains/series/state/series-reading.ts";
-import { IndexView, readsIndex } from "./indexes/index-view.ts";
+import { IndexView, readsIndex } from "../domains/indexes/state/index-view.ts";
 
 export const listsJobs = (query: Query): boolean =>
   query.type === "list" && query.withJobs === true;

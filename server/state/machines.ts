@@ -51,10 +51,10 @@ import {
 import { treeLimits, type TreeLimits } from "../domains/series/state/pending-values.ts";
 import { newestRules, type Rules } from "./keys/newest-rules.ts";
 import { rulesIn } from "./rules.ts";
-import { decodeIndexCommand } from "./commands/field-index.ts";
-import { indexListIn } from "./indexes/index-list.ts";
-import { runIndexCommand } from "./indexes/index-machine.ts";
-import { IndexedValues, IndexWork } from "./indexes/indexed-values.ts";
+import { decodeIndexCommand } from "../domains/indexes/state/field-index.ts";
+import { indexListIn } from "../domains/indexes/state/index-list.ts";
+import { runIndexCommand } from "../domains/indexes/state/index-machine.ts";
+import { IndexedValues, IndexWork } from "../domains/indexes/state/indexed-values.ts";
 
 export interface MachineState {
   readonly rows: Rows;

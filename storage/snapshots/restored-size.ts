@@ -1,6 +1,6 @@
 /** Upper estimates of the space that the rows of a backup take in a replica. Its database has more indexes than a backup. */
 
-import { indexRowsPrefix } from "../../server/state/indexes/index-rows.ts";
+import { indexRowsPrefix } from "../../server/domains/indexes/state/index-rows.ts";
 import type { SqliteDatabase } from "../sqlite/port.ts";
 import { fileBytes, isLargeSql, pageBytes } from "../tables/schema.ts";
 

@@ -10,7 +10,7 @@ import { streamParts } from "../../cmd/transfer/export-streams.ts";
 import { StreamReader, type StreamPart } from "../../cmd/transfer/stream-lines.ts";
 import { StreamWriter } from "../../cmd/transfer/stream-writer.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
-import { createIndex } from "../../server/domains/indexes/operations.ts";
+import { createIndex } from "../../server/domains/indexes/routes/operations.ts";
 import { valueBytesMax } from "../../server/state/commands/row.ts";
 import { jsonDepthMax } from "../../server/store/format/request-json.ts";
 import { appOf, serveRows } from "../server/raw-http.ts";

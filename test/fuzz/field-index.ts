@@ -5,9 +5,9 @@ import {
   decodeIndexCommand,
   encodeIndexCommand,
   type FieldValue,
-} from "../../server/state/commands/field-index.ts";
-import { encodeFields, objectIn } from "../../server/state/indexes/field-encoding.ts";
-import { entryKey, keyOfEntry } from "../../server/state/indexes/index-rows.ts";
+} from "../../server/domains/indexes/state/field-index.ts";
+import { encodeFields, objectIn } from "../../server/domains/indexes/state/field-encoding.ts";
+import { entryKey, keyOfEntry } from "../../server/domains/indexes/state/index-rows.ts";
 import type { Tape } from "./tape.ts";
 
 const characters = [...'\0\u0001\u0002\u000301ad"\\{]é\uffff🐟', "\ud83d", "\udc1f"];

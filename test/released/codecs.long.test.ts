@@ -15,7 +15,7 @@ import {
 import type { Command } from "../../server/state/commands/command.ts";
 import * as results from "../../server/state/commands/result-codec.ts";
 import type { TransactionOperation } from "../../server/state/commands/transaction.ts";
-import { indexListIn } from "../../server/state/indexes/index-list.ts";
+import { indexListIn } from "../../server/domains/indexes/state/index-list.ts";
 import * as needs from "../../server/state/needs.ts";
 import type { RowReader } from "../../server/state/rows/rows.ts";
 import { lastRelease } from "../e2e/executable.ts";

@@ -17,9 +17,9 @@ import {
   streamOperation,
   type StreamOperation,
 } from "../../server/domains/streams/state/stream.ts";
-import { indexListIn } from "../../server/state/indexes/index-list.ts";
-import { indexListKey } from "../../server/state/indexes/index-rows.ts";
-import { checksOf } from "../../server/state/indexes/strict-indexes.ts";
+import { indexListIn } from "../../server/domains/indexes/state/index-list.ts";
+import { indexListKey } from "../../server/domains/indexes/state/index-rows.ts";
+import { checksOf } from "../../server/domains/indexes/state/strict-indexes.ts";
 import { newestRules } from "../../server/state/keys/newest-rules.ts";
 import { index } from "../../server/raft/entry.ts";
 import { deadlinesMax } from "../../server/state/earlier/deadline-limit.ts";

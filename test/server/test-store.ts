@@ -29,9 +29,9 @@ import {
 } from "../../server/state/commands/command-codec.ts";
 import { machineNumbers, type MachineNumber } from "../../server/state/commands/command-header.ts";
 import type { Command } from "../../server/state/commands/command.ts";
-import { encodeIndexCommand } from "../../server/state/commands/field-index.ts";
+import { encodeIndexCommand } from "../../server/domains/indexes/state/field-index.ts";
 import type { Row } from "../../server/state/commands/row.ts";
-import { dueSlices } from "../../server/state/indexes/slices.ts";
+import { dueSlices } from "../../server/domains/indexes/state/slices.ts";
 import { featuresOfRelease, type HeldRelease } from "../../server/state/features/known-features.ts";
 import { migrationKey } from "../../server/state/jobs/job-migration.ts";
 import type { MemberChange } from "../../server/store/cluster.ts";

@@ -1,16 +1,16 @@
 /**
  * Recomputes the indexes of values from the keys of a state. Equal hashes would miss a bug that all nodes share.
  *
- * This file reads the stored rows (`server/state/indexes/index-rows.ts`) without the code of the product, except for the
+ * This file reads the stored rows (`server/domains/indexes/state/index-rows.ts`) without the code of the product, except for the
  * encoding of a single field. It knows only what the simulated clients write: ASCII keys, and fields without dots.
  */
 
 import { claim } from "../../lab/world/trace.ts";
-import type { FieldValue } from "../../server/state/commands/field-index.ts";
+import type { FieldValue } from "../../server/domains/indexes/state/field-index.ts";
 import type { Row } from "../../server/state/commands/row.ts";
-import { encodeField } from "../../server/state/indexes/field-encoding.ts";
-import type { IndexList, StoredIndex } from "../../server/state/indexes/index-list.ts";
-import type { IndexProgress } from "../../server/state/indexes/index-rows.ts";
+import { encodeField } from "../../server/domains/indexes/state/field-encoding.ts";
+import type { IndexList, StoredIndex } from "../../server/domains/indexes/state/index-list.ts";
+import type { IndexProgress } from "../../server/domains/indexes/state/index-rows.ts";
 
 const utf8 = new TextDecoder();
 /** Most values are the same in the next check. */

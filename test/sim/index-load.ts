@@ -17,15 +17,15 @@ import {
   definitionOf,
   encodeIndexCommand,
   type FieldIndexDefinition,
-} from "../../server/state/commands/field-index.ts";
+} from "../../server/domains/indexes/state/field-index.ts";
 import {
   operationsMax,
   type PutOperation,
   type TransactionOperation,
 } from "../../server/state/commands/transaction.ts";
-import { indexListIn, isSameIndex } from "../../server/state/indexes/index-list.ts";
-import { progressIn } from "../../server/state/indexes/index-rows.ts";
-import { sliceKeys } from "../../server/state/indexes/slices.ts";
+import { indexListIn, isSameIndex } from "../../server/domains/indexes/state/index-list.ts";
+import { progressIn } from "../../server/domains/indexes/state/index-rows.ts";
+import { sliceKeys } from "../../server/domains/indexes/state/slices.ts";
 import { isActive } from "../../server/state/features/known-features.ts";
 import { checkIndexes, type IndexBacklog } from "./index-checks.ts";
 import { judgedApply } from "./index-oracle.ts";

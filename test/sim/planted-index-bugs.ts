@@ -2,12 +2,12 @@
 
 import type { PlantedBug } from "./planted-bugs.ts";
 
-const slices = "server/state/indexes/slices.ts";
+const slices = "server/domains/indexes/state/slices.ts";
 
 const bugs: readonly PlantedBug[] = [
   {
     name: "indexes: an expired key is not queued",
-    file: "server/state/indexes/indexed-values.ts",
+    file: "server/domains/indexes/state/indexed-values.ts",
     find: "this.#removed.push(key);",
     replace: 'if (why !== "expire") this.#removed.push(key);',
   },
@@ -25,7 +25,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: "indexes: the entry of the old value stays",
-    file: "server/state/indexes/index-entries.ts",
+    file: "server/domains/indexes/state/index-entries.ts",
     find: "for (const each of removed) rows.remove(",
     replace: "for (const each of fields === null ? removed : []) rows.remove(",
   },
@@ -49,7 +49,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: "indexes: a key holds the value that its transaction replaces",
-    file: "server/state/indexes/strict-indexes.ts",
+    file: "server/domains/indexes/state/strict-indexes.ts",
     find: "!this.#changes.has(key) && ",
     replace: "",
   },

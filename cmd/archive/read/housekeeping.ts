@@ -7,7 +7,10 @@ import {
   machineIn,
   machineNumbers,
 } from "../../../server/state/commands/command-header.ts";
-import { decodeIndexCommand, indexSlices } from "../../../server/state/commands/field-index.ts";
+import {
+  decodeIndexCommand,
+  indexSlices,
+} from "../../../server/domains/indexes/state/field-index.ts";
 import { archiveElections } from "../../../server/store/archive.ts";
 import { standbyElections } from "../../../server/store/standby.ts";
 

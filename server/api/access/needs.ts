@@ -24,7 +24,7 @@ import type { Store } from "../../store/store.ts";
 import type { TokenPort } from "../../store/tokens.ts";
 import type { OperationsPort } from "./client-port.ts";
 import type { KeyAction, Need } from "./rights.ts";
-import type { IndexPort } from "../../store/indexes.ts";
+import type { IndexPort } from "../../domains/indexes/store/index-port.ts";
 
 type Method = (...given: never[]) => Promise<unknown>;
 

@@ -11,7 +11,7 @@ import type { SeriesPort } from "../../domains/series/store/series-port.ts";
 import { namedIn } from "../../store/transaction-keys.ts";
 import { ReplicaStore, type ReplicaStoreOptions } from "../replica-store.ts";
 import { ShardRules } from "./shard-rules.ts";
-import type { IndexPort } from "../../store/indexes.ts";
+import type { IndexPort } from "../../domains/indexes/store/index-port.ts";
 import type { ReadOptions } from "../../store/options.ts";
 
 type Check = (rules: ShardRules) => Failure | null;

@@ -7,7 +7,7 @@
  */
 
 import { index, type LogEntry, type Term } from "../../raft/entry.ts";
-import { indexListIn } from "../../state/indexes/index-list.ts";
+import { indexListIn } from "../../domains/indexes/state/index-list.ts";
 import type { Fetching, Need } from "../../state/port/prefetch.ts";
 import { needsOfEntry } from "../../state/needs.ts";
 import type { ReplicaParts } from "./replica-options.ts";

@@ -21,7 +21,7 @@ import {
   machineNumbers,
   readCommandHeader,
 } from "../../state/commands/command-header.ts";
-import { indexListIn } from "../../state/indexes/index-list.ts";
+import { indexListIn } from "../../domains/indexes/state/index-list.ts";
 import { expireCommandsOf, namedClaimsIn, namedKeysIn } from "../../state/keys/expire.ts";
 import { needsOfCommand } from "../../state/needs.ts";
 import type { Need } from "../../state/port/prefetch.ts";

@@ -1,5 +1,5 @@
 /**
- * Proposes the slices that build, sweep and clear indexes of values (`server/state/indexes/slices.ts`), and those that migrate
+ * Proposes the slices that build, sweep and clear indexes of values (`server/domains/indexes/state/slices.ts`), and those that migrate
  * jobs (`server/state/jobs/job-migration.ts`), while this replica leads.
  *
  * A wave (`wave-pace.ts`) has equally many slices of each kind that is due. They follow the keys that clients create. Otherwise a
@@ -14,12 +14,12 @@ import {
   machineIn,
   machineNumbers,
 } from "../../state/commands/command-header.ts";
-import { encodeIndexCommand, type IndexSlice } from "../../state/commands/field-index.ts";
+import { encodeIndexCommand, type IndexSlice } from "../../domains/indexes/state/field-index.ts";
 import { encodeCommand } from "../../state/commands/command-codec.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
 import { hasBaseline, isActive } from "../../state/features/known-features.ts";
 import { isSliceDue } from "../../state/jobs/job-migration.ts";
-import { dueSlices, sliceKeys } from "../../state/indexes/slices.ts";
+import { dueSlices, sliceKeys } from "../../domains/indexes/state/slices.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 import { WavePace } from "./wave-pace.ts";
 

@@ -27,7 +27,7 @@ import {
   machineIn,
   readCommandHeader,
 } from "../../state/commands/command-header.ts";
-import { indexListIn } from "../../state/indexes/index-list.ts";
+import { indexListIn } from "../../domains/indexes/state/index-list.ts";
 import { hasBaseline } from "../../state/features/known-features.ts";
 import type { Fetching, Prefetcher } from "../../state/port/prefetch.ts";
 import { needsOfWrite } from "../../state/needs.ts";

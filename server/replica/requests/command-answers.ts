@@ -27,7 +27,10 @@ import {
 } from "../../store/options.ts";
 import { assert } from "../../base/assert.ts";
 import type { Index } from "../../raft/entry.ts";
-import { encodeIndexCommand, type FieldIndexCommand } from "../../state/commands/field-index.ts";
+import {
+  encodeIndexCommand,
+  type FieldIndexCommand,
+} from "../../domains/indexes/state/field-index.ts";
 import { encodeCommand, encodeOnce } from "../../state/commands/command-codec.ts";
 import type {
   Command,
@@ -46,7 +49,7 @@ import {
   type TransactionOperationResult,
   type TransactionCommand,
 } from "../../state/commands/transaction.ts";
-import { isInexact } from "../../state/commands/field-index.ts";
+import { isInexact } from "../../domains/indexes/state/field-index.ts";
 import { rejectionCode } from "../../state/commands/rejection.ts";
 import { encodeSeriesCommand } from "../../domains/series/state/series-codec.ts";
 import type { SeriesCommand } from "../../domains/series/state/series-command.ts";

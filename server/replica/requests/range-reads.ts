@@ -14,7 +14,7 @@ import type { ListQuery, Query, QueryResult } from "../../state/commands/command
 import { afterKey, compareKeys, type KeyRange } from "../../state/commands/key-range.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
 import type { Row } from "../../state/commands/row.ts";
-import { readsIndex } from "../../state/indexes/index-view.ts";
+import { readsIndex } from "../../domains/indexes/state/index-view.ts";
 import { placeBefore } from "../../state/keys/page-place.ts";
 import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";

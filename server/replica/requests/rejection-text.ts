@@ -3,7 +3,7 @@
  */
 
 import { lostJob, unknownJob } from "../../store/jobs.ts";
-import { isInexact } from "../../state/commands/field-index.ts";
+import { isInexact } from "../../domains/indexes/state/field-index.ts";
 import type { Rejection } from "../../state/commands/rejection.ts";
 import { offsetText } from "../../domains/streams/state/stream.ts";
 import type { FailedResult } from "../../state/commands/transaction.ts";

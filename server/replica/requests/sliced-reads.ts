@@ -30,7 +30,7 @@ import { KeptRows } from "./kept-rows.ts";
 import { needsOf, ReadSlice, sliceMs, SliceOver, type SliceRules } from "./read-slice.ts";
 import { readsJobs } from "../../state/answer-query.ts";
 import { recordPrefix } from "../../state/jobs/job-record.ts";
-import { readsIndex } from "../../state/indexes/index-view.ts";
+import { readsIndex } from "../../domains/indexes/state/index-view.ts";
 
 /** A read without effects. It may be called several times. */
 export type SlicedRead<T> = (meter: ReadMeter, slice: ReadSlice) => T;

@@ -1,6 +1,6 @@
 /** A list as a client has seen it, for the condition `unchanged` (`../keys/unchanged.ts`), and its form in a log entry. */
 
-import type { FieldValue } from "./field-index.ts";
+import type { FieldValue } from "../../domains/indexes/state/field-index.ts";
 import type { KeyRange } from "./key-range.ts";
 import { bytesPerUnit, type Reader, type Writer } from "./msgpack.ts";
 import { keyBytesMax } from "./row.ts";

@@ -4,7 +4,7 @@
  * its own words, and nodes of two versions still store equal results.
  */
 
-import type { FieldValue } from "./field-index.ts";
+import type { FieldValue } from "../../domains/indexes/state/field-index.ts";
 
 /** The position of a reason is its code in stored results. Add new reasons at the end. */
 export const rejectionReasons = [

@@ -4,8 +4,8 @@
  */
 
 import { isUtf8 } from "node:buffer";
-import { objectIn, withoutLevelsBelow } from "../indexes/field-encoding.ts";
-import type { IndexRules } from "../indexes/strict-indexes.ts";
+import { objectIn, withoutLevelsBelow } from "../../domains/indexes/state/field-encoding.ts";
+import type { IndexRules } from "../../domains/indexes/state/strict-indexes.ts";
 
 const depthMax = 64;
 

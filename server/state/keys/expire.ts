@@ -5,9 +5,13 @@
 
 import { namedKeysMax, type ExpireCommand, type ExpiredResult } from "../commands/command.ts";
 import { isOverdue, type Moment } from "../commands/dates.ts";
-import { objectIn } from "../indexes/field-encoding.ts";
-import { covers, type FieldIndex } from "../indexes/index-list.ts";
-import { claimPrefixesOf, holdersAt, isClaimPrefix } from "../indexes/strict-indexes.ts";
+import { objectIn } from "../../domains/indexes/state/field-encoding.ts";
+import { covers, type FieldIndex } from "../../domains/indexes/state/index-list.ts";
+import {
+  claimPrefixesOf,
+  holdersAt,
+  isClaimPrefix,
+} from "../../domains/indexes/state/strict-indexes.ts";
 import { expiredPerEntry } from "../rows/deadlines.ts";
 import { heldDatesKey, leaseOfKey } from "../rows/hidden-rows.ts";
 import type { Index } from "../../raft/entry.ts";
@@ -56,7 +60,7 @@ export function outlivesDeadline(rows: RowReader, key: string): boolean {
   return head?.idleMs !== undefined && head.isClosed !== true && jobOfOwner(head.owner) !== null;
 }
 
-/** The name of a claim in a unique index stands for its holders (`../indexes/strict-indexes.ts`). */
+/** The name of a claim in a unique index stands for its holders (`server/domains/indexes/state/strict-indexes.ts`). */
 function withHolders(rows: RowReader, names: readonly string[]): readonly string[] {
   if (!names.some(isClaimPrefix)) return names;
   return [

@@ -5,7 +5,7 @@
 
 import type { CommandResult } from "../commands/command.ts";
 import type { StreamOperation } from "../../domains/streams/state/stream.ts";
-import { indexRules, type IndexRules } from "../indexes/strict-indexes.ts";
+import { indexRules, type IndexRules } from "../../domains/indexes/state/strict-indexes.ts";
 import { jobRules, type JobRules } from "../jobs/job-rules.ts";
 import type { RowReader } from "../rows/rows.ts";
 import { runSeriesCommand } from "../../domains/series/state/series.ts";

@@ -5,12 +5,12 @@
 
 import { compareKeys, type KeyRange } from "../commands/key-range.ts";
 import type { ListState } from "../commands/list-state.ts";
-import { indexListIn, isSameIndex } from "../indexes/index-list.ts";
-import { indexListKey, keyOfEntry } from "../indexes/index-rows.ts";
-import { entryRange, IndexView } from "../indexes/index-view.ts";
+import { indexListIn, isSameIndex } from "../../domains/indexes/state/index-list.ts";
+import { indexListKey, keyOfEntry } from "../../domains/indexes/state/index-rows.ts";
+import { entryRange, IndexView } from "../../domains/indexes/state/index-view.ts";
 import type { RangeNeed, StagesNeed } from "../port/prefetch.ts";
 import type { RowReader, Rows } from "../rows/rows.ts";
-import { needOfIndexScan } from "./index-query-needs.ts";
+import { needOfIndexScan } from "../../domains/indexes/state/index-query-needs.ts";
 
 /** The keys of the list, or the entries of its index. Null unless that index is ready. */
 function scannedRange(rows: RowReader, { range, index: query }: ListState): KeyRange | null {

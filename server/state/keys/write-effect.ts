@@ -42,10 +42,10 @@ import {
 } from "./row-sizes.ts";
 import { Overlay, type RowReader, type RowState, type Rows } from "../rows/rows.ts";
 import { requestBytes, requestKnownMs, shortRequestKeptMs } from "../port/stored-requests.ts";
-import { indexListIn } from "../indexes/index-list.ts";
-import { checksOf } from "../indexes/strict-indexes.ts";
+import { indexListIn } from "../../domains/indexes/state/index-list.ts";
+import { checksOf } from "../../domains/indexes/state/strict-indexes.ts";
 import { isHeadKey } from "../../domains/streams/state/stream-rows.ts";
-import { indexGrowthOf } from "./index-growth.ts";
+import { indexGrowthOf } from "../../domains/indexes/state/index-growth.ts";
 
 /**
  * - `frees`: it makes the data smaller, or removes rows and stores little besides its idempotency key.

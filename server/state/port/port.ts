@@ -35,7 +35,7 @@ import type { LeaseContent } from "../rows/leased-keys.ts";
 import type { Fetching, Prefetcher } from "./prefetch.ts";
 import type { RequestReader } from "./stored-requests.ts";
 import type { ReadTimer, RowState } from "../rows/rows.ts";
-import type { IndexWork } from "../indexes/indexed-values.ts";
+import type { IndexWork } from "../../domains/indexes/state/indexed-values.ts";
 
 /** The position of a state machine in the log. It is stored in the same SQLite transaction as the rows. */
 export interface AppliedState {

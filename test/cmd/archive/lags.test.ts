@@ -8,7 +8,10 @@ import { metricsText } from "../../../server/api/metrics/metrics.ts";
 import { archiveLagsOf, lagOf } from "../../../server/domains/standby/archives.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
 import { frameCommand, machineNumbers } from "../../../server/state/commands/command-header.ts";
-import { encodeIndexCommand, indexSlices } from "../../../server/state/commands/field-index.ts";
+import {
+  encodeIndexCommand,
+  indexSlices,
+} from "../../../server/domains/indexes/state/field-index.ts";
 import { transactionOf } from "../../../server/state/commands/transaction.ts";
 import { utf8Bytes, withScene } from "../../storage/store-scene.ts";
 

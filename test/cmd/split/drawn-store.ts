@@ -5,7 +5,10 @@ import { SeededRandom } from "../../../lab/world/random.ts";
 import { must } from "../../../server/base/assert.ts";
 import { encodeCatalogCommand } from "../../../server/state/catalog/catalog-command.ts";
 import type { PlainCommand } from "../../../server/state/commands/command.ts";
-import { encodeIndexCommand, indexSlices } from "../../../server/state/commands/field-index.ts";
+import {
+  encodeIndexCommand,
+  indexSlices,
+} from "../../../server/domains/indexes/state/field-index.ts";
 import {
   isInJobGroupLane,
   jobStateBytes,

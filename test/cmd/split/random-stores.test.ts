@@ -11,8 +11,8 @@ import { frameCommand, machineNumbers } from "../../../server/state/commands/com
 import {
   encodeIndexCommand,
   type FieldIndexDefinition,
-} from "../../../server/state/commands/field-index.ts";
-import { indexListKey, textOf } from "../../../server/state/indexes/index-rows.ts";
+} from "../../../server/domains/indexes/state/field-index.ts";
+import { indexListKey, textOf } from "../../../server/domains/indexes/state/index-rows.ts";
 import { requestKnownMs } from "../../../server/state/port/stored-requests.ts";
 import { isHidden } from "../../../server/state/rows/hidden-rows.ts";
 import { scopedTest } from "../../e2e/scope.ts";

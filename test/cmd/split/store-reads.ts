@@ -11,14 +11,14 @@ import {
 import { must } from "../../../server/base/assert.ts";
 import { planOf } from "../../../server/domains/series/store/plan.ts";
 import type { ExpiredResult, ListResult } from "../../../server/state/commands/command.ts";
-import { encodeIndexCommand } from "../../../server/state/commands/field-index.ts";
+import { encodeIndexCommand } from "../../../server/domains/indexes/state/field-index.ts";
 import { prefixRange } from "../../../server/state/commands/key-range.ts";
 import { encodeResult } from "../../../server/state/commands/result-codec.ts";
 import type { Row } from "../../../server/state/commands/row.ts";
 import type { SeriesNamesResult } from "../../../server/domains/series/state/series-command.ts";
-import { indexListIn } from "../../../server/state/indexes/index-list.ts";
-import { entriesPrefix, textOf } from "../../../server/state/indexes/index-rows.ts";
-import { dueSlices } from "../../../server/state/indexes/slices.ts";
+import { indexListIn } from "../../../server/domains/indexes/state/index-list.ts";
+import { entriesPrefix, textOf } from "../../../server/domains/indexes/state/index-rows.ts";
+import { dueSlices } from "../../../server/domains/indexes/state/slices.ts";
 import { recordKeyOf } from "../../../server/state/jobs/job-record.ts";
 import { leasesPrefix } from "../../../server/state/jobs/taken-jobs.ts";
 import {

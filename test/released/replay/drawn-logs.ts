@@ -18,7 +18,7 @@ import {
   type MachineNumber,
 } from "../../../server/state/commands/command-header.ts";
 import { fingerprintBytes } from "../../../server/state/commands/command.ts";
-import { encodeIndexCommand } from "../../../server/state/commands/field-index.ts";
+import { encodeIndexCommand } from "../../../server/domains/indexes/state/field-index.ts";
 import { featuresOfRelease, heldReleases } from "../../../server/state/features/known-features.ts";
 import { DrawnCommands } from "../../server/state/drawn-job-commands.ts";
 import { inKeyForm } from "../../server/state/key-form.ts";

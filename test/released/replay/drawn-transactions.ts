@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer";
 import type { SeededRandom } from "../../../lab/world/random.ts";
 import type { Command } from "../../../server/state/commands/command.ts";
-import type { FieldIndexCommand } from "../../../server/state/commands/field-index.ts";
+import type { FieldIndexCommand } from "../../../server/domains/indexes/state/field-index.ts";
 import { prefixRange } from "../../../server/state/commands/key-range.ts";
 import { streamOperation } from "../../../server/domains/streams/state/stream.ts";
 import type {

@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { parseJsonText } from "../../../client/wire/json-names.ts";
 import { parseExactJson, parseJson, stringifyJson } from "../../../client/wire/users-json.ts";
 import { decodeJson } from "../../../server/base/json.ts";
-import { objectIn } from "../../../server/state/indexes/field-encoding.ts";
+import { objectIn } from "../../../server/domains/indexes/state/field-encoding.ts";
 
 const bytesOf = (text: string) => new TextEncoder().encode(text);
 

@@ -1,4 +1,4 @@
-/** The order of waves in the budget of a node. `../replica/loop/index-slices.test.ts` has whole replicas. */
+/** The order of waves in the budget of a node. `../domains/indexes/index-slices.test.ts` has whole replicas. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { executeLine } from "../../../../repl/execute/execute.ts";
-import { creationAdvice } from "../../../../server/domains/indexes/index-text.ts";
+import { creationAdvice } from "../../../../server/domains/indexes/store/index-text.ts";
 import { renderLine } from "../../../../server/store/format/terminal-text.ts";
 import type { CommandStore } from "../../../../server/store/command-store.ts";
 

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { IndexStatus } from "../../../../server/store/indexes.ts";
+import type { IndexStatus } from "../../../../server/domains/indexes/store/index-port.ts";
 import { testScene, type JobScene } from "../jobs/job-scene.ts";
 
 const value = JSON.stringify({ email: "a@x", tags: Array.from({ length: 65 }, (_, at) => at) });

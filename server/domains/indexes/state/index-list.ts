@@ -1,0 +1,106 @@
+/** The row with the definitions of all indexes of a Raft group. */
+
+import {
+  fieldIndexesMax,
+  isStrict,
+  overlappingIndexesMax,
+  type FieldIndexDefinition,
+} from "./field-index.ts";
+import { isOwnKeyOfQueue } from "../../../state/commands/job-rows.ts";
+import type { Row } from "../../../state/commands/row.ts";
+import { isHidden } from "../../../state/rows/hidden-rows.ts";
+import type { RowReader } from "../../../state/rows/rows.ts";
+import { indexListKey, putText, textOf, type IndexWrite } from "./index-rows.ts";
+
+export interface StoredIndex extends FieldIndexDefinition {
+  /** An index that is dropped and created again gets a new id. */
+  readonly id: number;
+  /** The build has ended. */
+  readonly isReady: boolean;
+  /** The build of a strict index has stopped before this key, until the next `create`, or until the key or its holder is removed. */
+  readonly blocked?: BlockedBuild | undefined;
+}
+
+export interface BlockedBuild {
+  readonly key: string;
+  /** The earlier key with an equal value. Missing if the value itself is the reason. */
+  readonly holder?: string | undefined;
+}
+
+export interface FieldIndex extends StoredIndex {
+  /** The names in each of `fields`. */
+  readonly paths: readonly (readonly string[])[];
+  readonly isStrict: boolean;
+}
+
+export interface IndexList<Each = FieldIndex> {
+  readonly lastId: number;
+  readonly indexes: readonly Each[];
+  /** The dropped indexes that may still have rows. */
+  readonly dropped: readonly Each[];
+}
+
+const emptyList: IndexList = { lastId: 0, indexes: [], dropped: [] };
+
+/** Every write needs the list. This cache cannot be out of date after a snapshot or a rollback, because values never change. */
+const decoded = new WeakMap<Uint8Array, IndexList>();
+
+export function indexListOf(row: Row | null): IndexList {
+  if (row === null) return emptyList;
+  const known = decoded.get(row.value);
+  if (known !== undefined) return known;
+  const { lastId, indexes, dropped } = JSON.parse(textOf(row)) as IndexList<StoredIndex>;
+  const list = { lastId, indexes: indexes.map(withPaths), dropped: dropped.map(withPaths) };
+  decoded.set(row.value, list);
+  return list;
+}
+
+const withPaths = (stored: StoredIndex): FieldIndex => ({
+  ...stored,
+  paths: stored.fields.map((field) => field.split(".")),
+  isStrict: isStrict(stored),
+});
+
+export const indexListIn = (rows: RowReader): IndexList => indexListOf(rows.get(indexListKey));
+
+/** The stored properties of the list and of an index, in their stored order. */
+const storedNames = [
+  ...["lastId", "indexes", "dropped"],
+  ...["id", "prefix", "fields", "flat", "unique", "isReady", "blocked"],
+  ...["key", "holder"],
+];
+
+export function putIndexList(write: IndexWrite, list: IndexList<StoredIndex>): void {
+  putText(write, indexListKey, JSON.stringify(list, storedNames));
+}
+
+export function changeIndex(write: IndexWrite, id: number, changes: Partial<StoredIndex>): void {
+  const list = indexListIn(write.rows);
+  const indexes = list.indexes.map((each) => (each.id === id ? { ...each, ...changes } : each));
+  putIndexList(write, { ...list, indexes });
+}
+
+export const isSameIndex = (a: FieldIndexDefinition, b: FieldIndexDefinition): boolean =>
+  a.prefix === b.prefix &&
+  a.flat === b.flat &&
+  (a.unique === true) === (b.unique === true) &&
+  a.fields.join() === b.fields.join();
+
+export const selects = ({ prefix, flat }: FieldIndexDefinition, key: string): boolean =>
+  key.startsWith(prefix) && !isHidden(key) && !(flat && key.includes("/", prefix.length));
+
+/** A strict index omits the keys that queues keep for themselves, because a rejection would stop the queue. */
+export const covers = (definition: FieldIndexDefinition, key: string): boolean =>
+  selects(definition, key) && !(isOwnKeyOfQueue(key) && isStrict(definition));
+
+/** The limit that one more index would exceed. Dropped indexes have a limit too, so that the row stays small. */
+export function exceededLimit(
+  { indexes, dropped }: IndexList,
+  added: FieldIndexDefinition,
+): "count" | "overlap" | "dropped" | null {
+  if (indexes.length >= fieldIndexesMax) return "count";
+  if (indexes.length + dropped.length >= 2 * fieldIndexesMax) return "dropped";
+  const prefixes = [...indexes, added].map(({ prefix }) => prefix);
+  const countAt = (key: string): number => prefixes.filter((each) => key.startsWith(each)).length;
+  return prefixes.some((prefix) => countAt(prefix) > overlappingIndexesMax) ? "overlap" : null;
+}

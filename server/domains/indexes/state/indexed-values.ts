@@ -1,0 +1,123 @@
+/**
+ * # Indexes of values
+ *
+ * An index orders the keys under a prefix by fields of their JSON values. It consists of ordinary hidden rows (`index-rows.ts`),
+ * so hashes, snapshots, backups and standbys have it without knowing it. Only a strict index can reject a write
+ * (`strict-indexes.ts`).
+ *
+ *   put ───────────────────────────────► moves the entry of its key at once
+ *   removal ─► queue of removed keys ──► a *sweep* slice deletes the entry later
+ *   create ──► *build* slices ──────────► add the entries of older keys; then the index is *ready*
+ *   drop ────► *clear* slices ──────────► delete its rows
+ *
+ * Invariant: in a ready index, each existing key has exactly the entries of its current value. Every other entry is *dead*: its
+ * key does not exist, and is in the queue. Queries skip dead entries (`index-view.ts`).
+ *
+ * A removal leaves its entries, because one command can remove 10,000 keys, whose entries are scattered over the disk.
+ *
+ * The leader proposes the slices (`server/replica/loop/slices.ts`). A slice names no keys. It reads the rows when it is
+ * applied, so it may be lost or repeated (`slices.ts`).
+ */
+
+import type { Index } from "../../../raft/entry.ts";
+import type { RowRevisions } from "../../../state/commands/row.ts";
+import { RowsLayer } from "../../../state/rows/rows-layer.ts";
+import type { NewRow, Rows, ValueChecks } from "../../../state/rows/rows.ts";
+import type { JsonObject } from "./field-encoding.ts";
+import { fieldsOf, IndexEntries } from "./index-entries.ts";
+import { covers, type FieldIndex } from "./index-list.ts";
+import type { IndexWrite } from "./index-rows.ts";
+import { addRemovedKeys } from "./removed-keys.ts";
+import { buildBytesMax, extraEntriesIn, extraEntriesMax, sliceKeys } from "./slices.ts";
+import {
+  checksOf,
+  claimPrefixesOf,
+  holdersAt,
+  isIndexed,
+  type IndexRules,
+} from "./strict-indexes.ts";
+
+/** Counts the work for indexes since a state was opened. It paces the node, and is no part of the state. */
+export class IndexWork {
+  /** About the rows of indexes that were changed. */
+  rows = 0;
+  /**
+   * The keys that were created under the prefix of an index, once for each such index. Slices may have to visit them.
+   * During a build, a large value counts as several keys, because bytes limit a build slice too. So does a long array.
+   */
+  newKeys = 0;
+}
+
+export interface IndexedWrite extends IndexWrite {
+  readonly indexes: readonly FieldIndex[];
+  readonly work: IndexWork;
+  readonly rules: IndexRules;
+}
+
+/** The rows of one command for keys, which keep the indexes. Call `finish` after the last change. */
+export class IndexedValues extends RowsLayer {
+  readonly #write: IndexedWrite;
+  readonly #checks: ValueChecks | undefined;
+  readonly #entries = new Map<number, IndexEntries>();
+  readonly #removed: string[] = [];
+
+  constructor(watched: Rows, write: IndexedWrite) {
+    super(watched);
+    this.#write = write;
+    this.#checks = checksOf(write.rows, write.indexes, write.rules);
+  }
+
+  override get checks(): ValueChecks | undefined {
+    return this.#checks;
+  }
+
+  override put(row: NewRow, revision: Index): RowRevisions | null {
+    const before = super.put(row, revision);
+    let object: JsonObject | null | undefined;
+    for (const fieldIndex of this.#write.indexes) {
+      if (before === null && row.key.startsWith(fieldIndex.prefix))
+        this.#write.work.newKeys += fieldIndex.isReady
+          ? 1
+          : 1 + (sliceKeys * row.value.byteLength) / buildBytesMax;
+      if (!covers(fieldIndex, row.key)) continue;
+      if (object === undefined) object = this.#write.rules.objectIn(row.value);
+      const fields = fieldsOf(fieldIndex, object);
+      if (before === null && fieldIndex.isStrict)
+        this.#write.work.newKeys += (sliceKeys * extraEntriesIn(fields)) / extraEntriesMax;
+      if (!isIndexed(this.#write.rows, fieldIndex, row.key)) continue;
+      const hasChanged = this.#entriesOf(fieldIndex.id).set(row.key, fields);
+      if (hasChanged) this.#removeDeadHolders(fieldIndex, object);
+    }
+    return before;
+  }
+
+  #removeDeadHolders(fieldIndex: FieldIndex, object: JsonObject | null): void {
+    const { rows } = this.#write;
+    for (const prefix of claimPrefixesOf(fieldIndex, object)) {
+      for (const key of holdersAt(rows, prefix))
+        if (rows.revisions(key) === null) this.#entriesOf(fieldIndex.id).set(key, null);
+    }
+  }
+
+  override remove(key: string, why?: "delete" | "expire"): RowRevisions | null {
+    const before = super.remove(key, why);
+    if (before !== null && this.#write.indexes.some((each) => covers(each, key)))
+      this.#removed.push(key);
+    return before;
+  }
+
+  finish(): void {
+    for (const entries of this.#entries.values()) this.#write.work.rows += entries.finish();
+    if (this.#removed.length === 0) return;
+    const ids = this.#write.indexes
+      .filter((each) => this.#removed.some((key) => covers(each, key)))
+      .map(({ id }) => id);
+    addRemovedKeys(this.#write, this.#removed, ids);
+  }
+
+  #entriesOf(id: number): IndexEntries {
+    const entries = this.#entries.get(id) ?? new IndexEntries(this.#write, id);
+    this.#entries.set(id, entries);
+    return entries;
+  }
+}
