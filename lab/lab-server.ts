@@ -30,7 +30,7 @@ import type { NodeId } from "../server/raft/entry.ts";
 import type { Replica } from "../server/replica/loop/replica.ts";
 import type { Watches } from "../server/replica/watch/watches.ts";
 import { noKeyspaces } from "../server/store/keyspaces.ts";
-import { noObjects, type ObjectPort } from "../server/store/objects.ts";
+import { noObjects, type ObjectPort } from "../server/domains/objects/store/object-port.ts";
 import type { GroupProcess } from "./groups/group-process.ts";
 import type { StoryWaits } from "./story-waits.ts";
 import { unsimulated } from "./process/unsimulated.ts";

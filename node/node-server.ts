@@ -24,7 +24,7 @@ import { leadershipText, type RoleStatus } from "../server/replica/loop/leadersh
 import type { Clock, Timer } from "../server/ports.ts";
 import type { NodeId } from "../server/raft/entry.ts";
 import { defaultKeyspace } from "../server/state/catalog/catalog.ts";
-import { noObjects } from "../server/store/objects.ts";
+import { noObjects } from "../server/domains/objects/store/object-port.ts";
 import { httpUrlOf, isLoopback, type NodeConfig } from "./config/node-config.ts";
 import { Client } from "../client/client.ts";
 import { localFetch, localOrigin } from "./http/local-fetch.ts";

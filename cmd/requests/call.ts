@@ -3,7 +3,7 @@
 import { parseExactJson } from "../../client/wire/users-json.ts";
 import { renderLine, shorten } from "../../server/store/format/terminal-text.ts";
 import { jsonContent, sentRequestOf } from "../../server/api/operations/sending.ts";
-import { callObject } from "../../server/domains/objects/operations.ts";
+import { callObject } from "../../server/domains/objects/routes/operations.ts";
 import type { Result } from "../../server/store/failure.ts";
 import { answered } from "../../node/outbound/answers.ts";
 import { directClient } from "../remote/direct-client.ts";

@@ -3,7 +3,7 @@
 import type { NodeConfig } from "../config/node-config.ts";
 import type { Clock, LogStore, Network } from "../../server/ports.ts";
 import type { Metric } from "../../server/api/metrics/metrics.ts";
-import type { ObjectPort } from "../../server/store/objects.ts";
+import type { ObjectPort } from "../../server/domains/objects/store/object-port.ts";
 import type { NodeObserver } from "../../server/replica/trace/observer.ts";
 
 /** Functions that make the ports which take the place of the node's own. */

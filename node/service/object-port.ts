@@ -5,7 +5,11 @@ import { isError } from "../../client/wire/realms.ts";
 import type { OnceCall } from "../../client/objects/object-host.ts";
 import { failureOf } from "../outbound/answers.ts";
 import type { Failure } from "../../server/store/failure.ts";
-import { noSuchKind, type AskedCall, type ObjectPort } from "../../server/store/objects.ts";
+import {
+  noSuchKind,
+  type AskedCall,
+  type ObjectPort,
+} from "../../server/domains/objects/store/object-port.ts";
 import { requestKeptMs, shortRequestKeptMs } from "../../server/state/port/stored-requests.ts";
 import { hasShortLife } from "../../server/store/options.ts";
 import { Refusal, refusalJson } from "../../client/objects/refusal.ts";

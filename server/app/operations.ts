@@ -10,7 +10,7 @@ import { clusterDeclarations } from "../domains/cluster/operations.ts";
 import { keyspaceDeclarations } from "../domains/keyspaces/operations.ts";
 import { tokenDeclarations } from "../domains/tokens/operations.ts";
 import { standbyDeclarations } from "../domains/standby/operations.ts";
-import { objectDeclarations } from "../domains/objects/operations.ts";
+import { objectDeclarations } from "../domains/objects/routes/operations.ts";
 import { restoreDeclarations } from "../domains/keyspaces/restore-operations.ts";
 import { showShardMap } from "../domains/keyspaces/shard-map.ts";
 import { streamDeclarations } from "../domains/streams/routes/operations.ts";

@@ -16,8 +16,8 @@ import "./locks.test.ts";
 import "./jobs.test.ts";
 import "./job-batches.test.ts";
 import "./workers.test.ts";
-import "./object-life.test.ts";
-import "./alarms.test.ts";
+import "../server/domains/objects/lab/object-life.test.ts";
+import "../server/domains/objects/lab/alarms.test.ts";
 
 function operationsOf({ command, machineNumber }: OfferedWrite): readonly TransactionOperation[] {
   if (machineNumber !== machineNumbers.keys) return [];

@@ -20,7 +20,7 @@ import { Offer } from "../../server/domains/standby/offer.ts";
 import { notStandby } from "../../server/store/standby.ts";
 import { systemClock, systemRandom } from "../../node/process/system.ts";
 import { noKeyspaces } from "../../server/store/keyspaces.ts";
-import { noObjects, type ObjectPort } from "../../server/store/objects.ts";
+import { noObjects, type ObjectPort } from "../../server/domains/objects/store/object-port.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { ResponseBudget } from "../../server/budget/response-budget.ts";
 import { TestStore } from "./test-store.ts";

@@ -5,7 +5,7 @@ import type { DenoPort } from "../../domains/deno/store/deno-port.ts";
 import type { Result } from "../../store/failure.ts";
 import type { KeyspacePort } from "../../store/keyspaces.ts";
 import type { SourcePort, StandbyPort } from "../../store/standby.ts";
-import type { ObjectPort } from "../../store/objects.ts";
+import type { ObjectPort } from "../../domains/objects/store/object-port.ts";
 import type { SessionLists } from "../../store/sessions.ts";
 import type { Store } from "../../store/store.ts";
 

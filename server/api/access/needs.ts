@@ -17,7 +17,7 @@ import type { ClusterPort } from "../../store/cluster.ts";
 import { rangeOf, type RowSelection } from "../../store/options.ts";
 import type { DenoPort } from "../../domains/deno/store/deno-port.ts";
 import type { KeyspacePort } from "../../store/keyspaces.ts";
-import type { ObjectPort } from "../../store/objects.ts";
+import type { ObjectPort } from "../../domains/objects/store/object-port.ts";
 import type { SeriesPort } from "../../domains/series/store/series-port.ts";
 import type { QueueName, SessionLists, SessionPort } from "../../store/sessions.ts";
 import type { Store } from "../../store/store.ts";

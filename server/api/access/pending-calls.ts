@@ -3,7 +3,11 @@
  * leader. So the answer to the revocation of a token waits for them, as it does for writes (`server/replica/members/barriers.ts`).
  */
 
-import type { AskedCall, ObjectAnswer, ObjectPort } from "../../store/objects.ts";
+import type {
+  AskedCall,
+  ObjectAnswer,
+  ObjectPort,
+} from "../../domains/objects/store/object-port.ts";
 
 export class PendingCalls implements ObjectPort {
   readonly #objects: ObjectPort;

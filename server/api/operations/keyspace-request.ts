@@ -11,7 +11,7 @@ import {
 } from "../../state/catalog/catalog.ts";
 import { badRequest, invalidValue, shownValue, type Failure } from "../../store/failure.ts";
 import type { KeyspacePath } from "../../store/format/keyspace-path.ts";
-import type { ObjectPort } from "../../store/objects.ts";
+import type { ObjectPort } from "../../domains/objects/store/object-port.ts";
 import type { KnownToken } from "../access/token-table.ts";
 import type { RequestHead } from "../http/answer.ts";
 import type { HttpOptions } from "./http-options.ts";

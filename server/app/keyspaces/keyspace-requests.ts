@@ -45,7 +45,7 @@ import type { Resource } from "../../api/operations/routes.ts";
 import type { AllShards } from "../../api/operations/shard-concern.ts";
 import { withHeaders } from "../../api/operations/with-headers.ts";
 import { showingMap, showShardMap } from "../../domains/keyspaces/shard-map.ts";
-import { callObject } from "../../domains/objects/operations.ts";
+import { callObject } from "../../domains/objects/routes/operations.ts";
 import type { Limits } from "../../limits.ts";
 import type { Network, Random } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
@@ -64,7 +64,7 @@ import {
 } from "../../state/catalog/catalog-table.ts";
 import type { Shard } from "../../state/catalog/catalog.ts";
 import type { Failure } from "../../store/failure.ts";
-import { noObjects, type ObjectPort } from "../../store/objects.ts";
+import { noObjects, type ObjectPort } from "../../domains/objects/store/object-port.ts";
 import { keyspacePathOf } from "../../store/format/keyspace-path.ts";
 import { routes } from "../app.ts";
 import {

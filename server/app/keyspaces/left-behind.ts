@@ -7,7 +7,7 @@
 import { isWrite } from "../../api/http/answer.ts";
 import type { OperationAnswer } from "../../api/operations/operation.ts";
 import type { Resource } from "../../api/operations/routes.ts";
-import { callObject } from "../../domains/objects/operations.ts";
+import { callObject } from "../../domains/objects/routes/operations.ts";
 import { voters } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Replica } from "../../replica/loop/replica.ts";

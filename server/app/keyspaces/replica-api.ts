@@ -25,7 +25,7 @@ import type { Backups } from "../../replica/requests/backups.ts";
 import type { KeptReplica } from "../../replica/shards/replicas.ts";
 import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import { notApplied, type Failure, type WriteOutcome } from "../../store/failure.ts";
-import type { ObjectPort } from "../../store/objects.ts";
+import type { ObjectPort } from "../../domains/objects/store/object-port.ts";
 import type { SourcePort } from "../../store/standby.ts";
 import { ofShard, subjectOf } from "./keyspace-failures.ts";
 import { ShardRules } from "./shard-rules.ts";

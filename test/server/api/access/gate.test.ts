@@ -7,7 +7,10 @@ import { notValid } from "../../../../server/api/access/refusals.ts";
 import { Gate } from "../../../../server/api/access/gate.ts";
 import { TokenTable } from "../../../../server/api/access/token-table.ts";
 import { badRequest, staleFailure } from "../../../../server/store/failure.ts";
-import { noObjects, type ObjectPort } from "../../../../server/store/objects.ts";
+import {
+  noObjects,
+  type ObjectPort,
+} from "../../../../server/domains/objects/store/object-port.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
 import { asJson, client, type Answered } from "../../asker.ts";
 import { gateOf } from "../../raw-http.ts";

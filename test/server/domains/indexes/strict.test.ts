@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { objectsOf } from "../../../../server/api/access/key-scope.ts";
 import { KnownToken } from "../../../../server/api/access/token-table.ts";
-import type { AskedCall } from "../../../../server/store/objects.ts";
+import type { AskedCall } from "../../../../server/domains/objects/store/object-port.ts";
 import type { Duplicate } from "../../../../server/store/failure.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
 import { client, type Answered } from "../../asker.ts";

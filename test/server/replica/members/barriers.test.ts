@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { PendingCalls } from "../../../../server/api/access/pending-calls.ts";
 import { barrierMs } from "../../../../server/replica/members/barriers.ts";
 import type { NodeId } from "../../../../server/raft/entry.ts";
-import type { ObjectAnswer } from "../../../../server/store/objects.ts";
+import type { ObjectAnswer } from "../../../../server/domains/objects/store/object-port.ts";
 import { isPulse } from "../../../../server/replica/condition/pulse.ts";
 import { SimulatedNodes } from "../../nodes-scene.ts";
 

@@ -2,17 +2,22 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { KvError } from "../../../client/client.ts";
-import { shardOfKey } from "../../../client/wire/shard-key.ts";
-import { setupOf } from "../../../node/flags.ts";
-import { prepareNode } from "../../../node/prepare-node.ts";
-import { object, serve } from "../../../node/service/service.ts";
-import { must } from "../../../server/base/assert.ts";
-import { askPort } from "../../e2e/http.ts";
-import { until } from "../../e2e/wait.ts";
-import { scenario } from "../../e2e/scope.ts";
-import { startMembers } from "../embedded-nodes.ts";
-import { recordKeyspace, settleMs, startedServer, untilShardsSettle } from "./keyspace-nodes.ts";
+import { KvError } from "../../../../../../client/client.ts";
+import { shardOfKey } from "../../../../../../client/wire/shard-key.ts";
+import { setupOf } from "../../../../../../node/flags.ts";
+import { prepareNode } from "../../../../../../node/prepare-node.ts";
+import { object, serve } from "../../../../../../node/service/service.ts";
+import { must } from "../../../../../../server/base/assert.ts";
+import { askPort } from "../../../../../e2e/http.ts";
+import { until } from "../../../../../e2e/wait.ts";
+import { scenario } from "../../../../../e2e/scope.ts";
+import { startMembers } from "../../../../../node/embedded-nodes.ts";
+import {
+  recordKeyspace,
+  settleMs,
+  startedServer,
+  untilShardsSettle,
+} from "../../../../../node/shards/keyspace-nodes.ts";
 
 const counter = object(
   "counter",

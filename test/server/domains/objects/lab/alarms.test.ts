@@ -2,9 +2,9 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { indexKey, indexPrefix, recordKey } from "../../client/objects/call-rows.ts";
-import { simulate } from "../../lab/simulate.ts";
-import { bell } from "../node/service/bell.ts";
+import { indexKey, indexPrefix, recordKey } from "../../../../../client/objects/call-rows.ts";
+import { simulate } from "../../../../../lab/simulate.ts";
+import { bell } from "../../../../node/service/bell.ts";
 import {
   bellAlarm,
   bellKeys,

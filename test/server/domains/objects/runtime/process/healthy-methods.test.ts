@@ -3,11 +3,11 @@
 import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { connect, type Job } from "../../../client/client.ts";
-import { object } from "../../../node/service/service.ts";
-import { scenario } from "../../e2e/scope.ts";
-import { until } from "../../e2e/wait.ts";
-import { blockThread, serveAlone } from "../../node/service/lone-service.ts";
+import { connect, type Job } from "../../../../../../client/client.ts";
+import { object } from "../../../../../../node/service/service.ts";
+import { scenario } from "../../../../../e2e/scope.ts";
+import { until } from "../../../../../e2e/wait.ts";
+import { blockThread, serveAlone } from "../../../../../node/service/lone-service.ts";
 
 const user = new AsyncLocalStorage<string>();
 const steps: string[] = [];

@@ -2,11 +2,11 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { AddOptions } from "../../client/client.ts";
-import { object, Refusal } from "../../client/objects/object.ts";
-import { simulate, type Lab, type Story } from "../../lab/simulate.ts";
-import { must } from "../../server/base/assert.ts";
-import { taken, until } from "./job-scene.ts";
+import type { AddOptions } from "../../../../../client/client.ts";
+import { object, Refusal } from "../../../../../client/objects/object.ts";
+import { simulate, type Lab, type Story } from "../../../../../lab/simulate.ts";
+import { must } from "../../../../../server/base/assert.ts";
+import { taken, until } from "../../../../lab/job-scene.ts";
 
 const invoice = object(
   "invoice",

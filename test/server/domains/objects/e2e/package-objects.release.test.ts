@@ -4,16 +4,22 @@ import { cpSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:f
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { connect, type Kind } from "../../client/client.ts";
-import { lacksProgram } from "../harness/skipped.ts";
-import { Browser, findBrowser } from "./browser.ts";
-import { Cluster, formationMs } from "./cluster.ts";
-import { root } from "./executable.ts";
-import { finish, mustRun, packedArchive, projectWith, typeChecker } from "./package.ts";
-import { freePorts } from "./ports.ts";
-import { KvProcess } from "./process.ts";
-import { scenario, shared, type Scope } from "./scope.ts";
-import { until } from "./wait.ts";
+import { connect, type Kind } from "../../../../../client/client.ts";
+import { lacksProgram } from "../../../../harness/skipped.ts";
+import { Browser, findBrowser } from "../../../../e2e/browser.ts";
+import { Cluster, formationMs } from "../../../../e2e/cluster.ts";
+import { root } from "../../../../e2e/executable.ts";
+import {
+  finish,
+  mustRun,
+  packedArchive,
+  projectWith,
+  typeChecker,
+} from "../../../../e2e/package.ts";
+import { freePorts } from "../../../../e2e/ports.ts";
+import { KvProcess } from "../../../../e2e/process.ts";
+import { scenario, shared, type Scope } from "../../../../e2e/scope.ts";
+import { until } from "../../../../e2e/wait.ts";
 
 type Cart = Kind<object, { add(self: never, article: string, cents: number): number }>;
 

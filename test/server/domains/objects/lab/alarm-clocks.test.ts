@@ -2,10 +2,10 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { Lab, LabNode } from "../../lab/lab.ts";
-import { simulate } from "../../lab/simulate.ts";
-import { must } from "../../server/base/assert.ts";
-import { bell } from "../node/service/bell.ts";
+import type { Lab, LabNode } from "../../../../../lab/lab.ts";
+import { simulate } from "../../../../../lab/simulate.ts";
+import { must } from "../../../../../server/base/assert.ts";
+import { bell } from "../../../../node/service/bell.ts";
 import {
   bellAlarm,
   bellLeader,

@@ -7,11 +7,11 @@ import {
   callWrites,
   recordKey,
   storedCallIn,
-} from "../../client/objects/call-rows.ts";
-import type { CallPlace, StoredCall } from "../../client/objects/call-rows.ts";
-import { simulate, type Story, type Lab } from "../../lab/simulate.ts";
-import { must } from "../../server/base/assert.ts";
-import { bell } from "../node/service/bell.ts";
+} from "../../../../../client/objects/call-rows.ts";
+import type { CallPlace, StoredCall } from "../../../../../client/objects/call-rows.ts";
+import { simulate, type Story, type Lab } from "../../../../../lab/simulate.ts";
+import { must } from "../../../../../server/base/assert.ts";
+import { bell } from "../../../../node/service/bell.ts";
 
 const objects = [bell];
 export const bellAlarm = (id: string, name: string): CallPlace => ({

@@ -3,13 +3,13 @@
 import { AsyncLocalStorage, AsyncResource, createHook } from "node:async_hooks";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { guardSettings } from "../../../node/service/guard/guard-settings.ts";
-import { object, type Service } from "../../../node/service/service.ts";
-import { scenario } from "../../e2e/scope.ts";
-import { until } from "../../e2e/wait.ts";
-import { blockThread, serveAlone } from "../../node/service/lone-service.ts";
-import { limitOnlyEndlessRuns } from "../../node/service/method-limit.ts";
-import { failureLine } from "../../node/service/scripted-objects.ts";
+import { guardSettings } from "../../../../../../node/service/guard/guard-settings.ts";
+import { object, type Service } from "../../../../../../node/service/service.ts";
+import { scenario } from "../../../../../e2e/scope.ts";
+import { until } from "../../../../../e2e/wait.ts";
+import { blockThread, serveAlone } from "../../../../../node/service/lone-service.ts";
+import { limitOnlyEndlessRuns } from "../../../../../node/service/method-limit.ts";
+import { failureLine } from "../../../../../node/service/scripted-objects.ts";
 
 const user = new AsyncLocalStorage<string>();
 let runs = 0;

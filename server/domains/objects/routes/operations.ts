@@ -1,13 +1,13 @@
 /** `/v1/objects`: calls of replicated objects (`node/service/`). `cmd/requests/call.ts` has the command. */
 
 import * as v from "valibot";
-import { parseJson } from "../../../client/wire/users-json.ts";
-import { jsonAnswer, writtenKind } from "../../api/operations/answer-kinds.ts";
-import { operation, type Declaration } from "../../api/operations/command.ts";
-import { jsonOfBody } from "../../api/operations/input.ts";
-import { badRequest } from "../../store/failure.ts";
-import { documented, withTraits } from "../../store/field.ts";
-import { decodedPath, pathOf } from "../../store/format/key-path.ts";
+import { parseJson } from "../../../../client/wire/users-json.ts";
+import { jsonAnswer, writtenKind } from "../../../api/operations/answer-kinds.ts";
+import { operation, type Declaration } from "../../../api/operations/command.ts";
+import { jsonOfBody } from "../../../api/operations/input.ts";
+import { badRequest } from "../../../store/failure.ts";
+import { documented, withTraits } from "../../../store/field.ts";
+import { decodedPath, pathOf } from "../../../store/format/key-path.ts";
 
 const idBytesMax = 512;
 

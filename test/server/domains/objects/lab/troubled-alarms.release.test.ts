@@ -2,9 +2,9 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { simulate, type Lab } from "../../lab/simulate.ts";
-import { must } from "../../server/base/assert.ts";
-import { bell } from "../node/service/bell.ts";
+import { simulate, type Lab } from "../../../../../lab/simulate.ts";
+import { must } from "../../../../../server/base/assert.ts";
+import { bell } from "../../../../node/service/bell.ts";
 import { bellKeys, bellLeader, bellLog, lateMsOf, withAndWithoutShards } from "./bell-stories.ts";
 
 const hourMs = 3_600_000;

@@ -1,6 +1,6 @@
 /** Calls of replicated objects. Only a node inside a service has the methods (`node/service/`). */
 
-import type { Failure, Result } from "./failure.ts";
+import type { Failure, Result } from "../../../store/failure.ts";
 
 export interface ObjectPort {
   /** Runs a method of an object. Fails with `refused` if the method has refused the call. */

@@ -2,20 +2,20 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { Client, Operation } from "../../client/client.ts";
+import type { Client, Operation } from "../../../../../client/client.ts";
 import {
   callWrites,
   deletionPlace,
   objectDeletionOf,
   type CallPlace,
   type StoredCall,
-} from "../../client/objects/call-rows.ts";
-import type { RowsOptions } from "../../client/objects/kind.ts";
-import { object } from "../../client/objects/object.ts";
-import { purgeSlice } from "../../client/objects/purge.ts";
-import { simulate } from "../../lab/simulate.ts";
-import { kvErrorOf } from "../client/errors.ts";
-import { relayedClient } from "./relayed-client.ts";
+} from "../../../../../client/objects/call-rows.ts";
+import type { RowsOptions } from "../../../../../client/objects/kind.ts";
+import { object } from "../../../../../client/objects/object.ts";
+import { purgeSlice } from "../../../../../client/objects/purge.ts";
+import { simulate } from "../../../../../lab/simulate.ts";
+import { kvErrorOf } from "../../../../client/errors.ts";
+import { relayedClient } from "../../../../lab/relayed-client.ts";
 
 const book = object(
   "book",

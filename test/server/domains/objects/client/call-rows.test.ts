@@ -10,8 +10,8 @@ import {
   placeOfRecordKey,
   recordKey,
   storedCallIn,
-} from "../../client/objects/call-rows.ts";
-import { shardKeyOf } from "../../client/wire/shard-key.ts";
+} from "../../../../../client/objects/call-rows.ts";
+import { shardKeyOf } from "../../../../../client/wire/shard-key.ts";
 
 const place = { kind: "show", id: "hamlet", type: "alarm", name: "A1" } as const;
 const call = { at: 5, method: "release", args: ["A1"] };

@@ -2,14 +2,14 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { Client, PendingCall } from "../../client/client.ts";
-import { callWrites } from "../../client/objects/call-rows.ts";
-import { failureLine } from "../node/service/scripted-objects.ts";
-import { formationMs, type Cluster } from "./cluster.ts";
-import { startFaulty as start } from "./faulty-cluster.ts";
-import type { Faulty } from "./faulty-service.ts";
-import { scenario, shared, type Scope } from "./scope.ts";
-import { until } from "./wait.ts";
+import type { Client, PendingCall } from "../../../../../client/client.ts";
+import { callWrites } from "../../../../../client/objects/call-rows.ts";
+import { failureLine } from "../../../../node/service/scripted-objects.ts";
+import { formationMs, type Cluster } from "../../../../e2e/cluster.ts";
+import { startFaulty as start } from "../../../../e2e/faulty-cluster.ts";
+import type { Faulty } from "../../../../e2e/faulty-service.ts";
+import { scenario, shared, type Scope } from "../../../../e2e/scope.ts";
+import { until } from "../../../../e2e/wait.ts";
 
 const objectOf = (kv: Client, id: string, kind = "faulty") => kv.remote<Faulty>(kind, id);
 

@@ -3,11 +3,11 @@
 import type { Page } from "playwright-core";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { lacksProgram } from "../harness/skipped.ts";
-import { Cluster } from "./cluster.ts";
-import { createKeyspaceAt } from "./keyspaces.ts";
-import { scenario, type Scope, shared } from "./scope.ts";
-import { addJobsAndObjects, tokenWith } from "./web-data.ts";
+import { lacksProgram } from "../../../../harness/skipped.ts";
+import { Cluster } from "../../../../e2e/cluster.ts";
+import { createKeyspaceAt } from "../../../../e2e/keyspaces.ts";
+import { scenario, type Scope, shared } from "../../../../e2e/scope.ts";
+import { addJobsAndObjects, tokenWith } from "../../../../e2e/web-data.ts";
 import {
   answerDialog,
   browserPath,
@@ -18,7 +18,7 @@ import {
   pressInRow,
   tableRow,
   startBrowser,
-} from "./web-page.ts";
+} from "../../../../e2e/web-page.ts";
 
 function scenarios(path: string): void {
   const scene = shared(async (scope) => {
