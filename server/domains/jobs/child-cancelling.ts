@@ -17,8 +17,7 @@ import { clocksOf } from "../../store/job-surroundings.ts";
 import { findJob, type StoredJob } from "./job-lookup.ts";
 import { lastingToken, withdrawalOf } from "./job-moves.ts";
 import type { QueueAccess } from "./queue-access.ts";
-import { recordsIn } from "./step-operations.ts";
-import { readPages } from "./stored-steps.ts";
+import { readPages, recordsIn } from "./stored-steps.ts";
 
 /** Each lookup reads the value of its job. */
 const partJobsMax = 32;

@@ -7,8 +7,7 @@ import { clocksOf } from "../../store/job-surroundings.ts";
 import { infoOf, type JobInfo } from "./job-info.ts";
 import { findJob, type StoredJob } from "./job-lookup.ts";
 import type { QueueAccess } from "./queue-access.ts";
-import { recordsIn } from "./step-operations.ts";
-import { readPages } from "./stored-steps.ts";
+import { readPages, recordsIn } from "./stored-steps.ts";
 
 /** A child stays readable if its parent is not, for example without the right on that queue. The result then has no id. */
 export async function parentOf(access: QueueAccess, child: StoredJob): Promise<JobInfo["parent"]> {

@@ -2,9 +2,6 @@
 
 import * as v from "valibot";
 import {
-  stepKinds,
-  stepOrders,
-  stepProblems,
   stepsVersion,
   stepValueBytesMax,
   summariesOf,
@@ -27,7 +24,6 @@ import {
   linesIn,
   pagesMax,
   rangeOfPages,
-  recordIn,
 } from "../../state/jobs/step-pages.ts";
 import { failedOperationIn } from "../../store/failure-reason.ts";
 import {
@@ -51,12 +47,11 @@ import { clocksOf } from "../../store/job-surroundings.ts";
 import { lostJob, unknownJob } from "../../store/jobs.ts";
 import { hashedId, idInKeys } from "../../state/jobs/reused-ids.ts";
 import { ofQueue } from "./fields.ts";
-import { contentProperties } from "./job-info.ts";
 import { contentText, dateText } from "./job-text.ts";
 import { findNewestJob, hasSeveralJobs } from "./named-jobs.ts";
 import { accessTo, type QueueAccess } from "./queue-access.ts";
 import { valueJsonIn } from "./signal-value.ts";
-import { readPages } from "./stored-steps.ts";
+import { readPages, recordsIn, stepRecord } from "./stored-steps.ts";
 import { tokenOfJob } from "./token-operations.ts";
 
 /** The id in the keys of the job. Null unless the job waits, runs or has failed. */
@@ -117,38 +112,6 @@ async function readSteps(
     restoresAttempts: state === null ? undefined : restoresAttempts(state),
   };
 }
-
-const stepRecord = namedObject("StepRecord", {
-  kind: v.picklist(stepKinds),
-  name: v.string(),
-  at: documented(
-    natural,
-    "The position of a signal or a child, or of the first child that a record has added.",
-  ),
-  storedMs: optionalField(natural, "The wall time at which the record was stored."),
-  untilMs: optionalField(natural, "The wall time at which a sleep or a wait ends."),
-  ...contentProperties,
-  problem: optionalField(v.picklist(stepProblems), "Why a wait or a child has no value."),
-  error: optionalField(
-    v.string(),
-    "The error of a `try` or a `reject`, or the last error of a child that has failed.",
-  ),
-  count: optionalField(natural, "The number of children that this record has added."),
-  total: optionalField(natural, "The number of all children with this name."),
-  hash: optionalField(natural, "A hash of the values of all children with this name."),
-  link: v.optional(v.string()),
-  queue: optionalField(v.string(), "The queue of the children that this record has added."),
-  ids: optionalField(v.array(v.string()), "The ids of the children that this record has added."),
-  holdMs: optionalField(natural, "How long a replay waits here for the call."),
-  nth: v.optional(natural),
-  order: v.optional(v.picklist(stepOrders)),
-});
-
-/** A page is an ordinary key, so a program may have written anything there. */
-const isRecord = (record: StepRecord | null): record is StepRecord => v.is(stepRecord, record);
-
-export const recordsIn = (lines: readonly Uint8Array[]): StepRecord[] =>
-  lines.map(recordIn).filter(isRecord);
 
 const jobSteps = namedObject("JobSteps", {
   records: documented(v.array(stepRecord), "In the order of storing."),
