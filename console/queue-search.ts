@@ -12,7 +12,7 @@ import {
   failedQueue,
   jobOfKey,
   jobValueKey,
-} from "../server/state/commands/job-rows.ts";
+} from "../server/domains/jobs/state/job-rows.ts";
 import { callsPrefix } from "../client/objects/call-rows.ts";
 import { compareAsNodes } from "../client/wire/key-order.ts";
 import type { QueryParameters } from "./api.ts";

@@ -1,6 +1,6 @@
 /** Queues with the numbers of their jobs, and the jobs and schedules of one queue. */
 
-import { failedQueue } from "../server/state/commands/job-rows.ts";
+import { failedQueue } from "../server/domains/jobs/state/job-rows.ts";
 import { tabMayWrite, readableBelow } from "./access.ts";
 import { codeOf, nodeTimeMs, RequestError } from "./api.ts";
 import { h, nameLink, searchField, setText, type LiveRow } from "./dom.ts";

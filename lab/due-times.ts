@@ -2,11 +2,11 @@
 
 import { placeOfIndexKey } from "../client/objects/call-rows.ts";
 import { leadMsOf, nowMsOf } from "../node/service/runner/runner-shard.ts";
-import { JobGate, pausedKey, queueOfGateRow } from "../server/state/jobs/job-gate.ts";
-import { jobInRecord, recordPrefix } from "../server/state/jobs/job-record.ts";
-import { jobStateIn } from "../server/state/jobs/job-state.ts";
+import { JobGate, pausedKey, queueOfGateRow } from "../server/domains/jobs/state/job-gate.ts";
+import { jobInRecord, recordPrefix } from "../server/domains/jobs/state/job-record.ts";
+import { jobStateIn } from "../server/domains/jobs/state/job-state.ts";
 import { isDate, msSince } from "../server/state/commands/dates.ts";
-import { dueInMsOf, isInJobGroupLane, jobOfKey } from "../server/state/commands/job-rows.ts";
+import { dueInMsOf, isInJobGroupLane, jobOfKey } from "../server/domains/jobs/state/job-rows.ts";
 import type { Row } from "../server/state/commands/row.ts";
 import { heldDatesKey, leaseOfKey } from "../server/state/rows/hidden-rows.ts";
 

@@ -1,4 +1,4 @@
-/** The option `output` of a new job. The nodes end that stream with the job (`server/state/jobs/job-outputs.ts`). */
+/** The option `output` of a new job. The nodes end that stream with the job (`server/domains/jobs/state/job-outputs.ts`). */
 
 import { checkSameClient, partsOfCommit, type Transaction } from "../keys/transaction.ts";
 import type { AddOptions, OutputOptions } from "../requests/new-job.ts";

@@ -6,7 +6,7 @@
  *   it throws, or has a conflict    the stream stays open for the next run
  *   a write finds no space          the step runs again later, and keeps its attempt
  *   it fails for good               the stream is deleted, so readers get an error, and neither wait nor keep half of an output
- *   its job ends meanwhile          the nodes delete the stream (`server/state/jobs/job-outputs.ts`)
+ *   its job ends meanwhile          the nodes delete the stream (`server/domains/jobs/state/job-outputs.ts`)
  *   another program ends it         the step fails for good, because its next run would undo that close or deletion
  *
  * Each request is conditional on the token of the job, so a lost worker changes nothing. Each write also names the last offset, so

@@ -47,7 +47,7 @@ import { answered, recencyOf, mustRevisionIn, revisionIn } from "../../node/outb
 import { directClient } from "./direct-client.ts";
 import { HttpTransport } from "../../node/outbound/http-transport.ts";
 import { systemRandom } from "../../node/process/system.ts";
-import type { Taking } from "../../server/store/jobs.ts";
+import type { Taking } from "../../server/domains/jobs/store/job-port.ts";
 import { watchRemote, watchRemoteLeaders } from "./remote-watch.ts";
 import { signalAfter } from "./signal-after.ts";
 

@@ -11,7 +11,7 @@ import { HttpTransport } from "../../node/outbound/http-transport.ts";
 import { exitCodes } from "../../node/process/exit.ts";
 import { printStderr } from "../../node/process/output.ts";
 import { runCommand, untilSignalled, type CommandWords } from "./child-command.ts";
-import type { jobTakeCommand } from "../../server/domains/jobs/operations.ts";
+import type { jobTakeCommand } from "../../server/domains/jobs/routes/operations.ts";
 import type { ValuesOf } from "../../server/store/field.ts";
 import { directClient } from "../remote/direct-client.ts";
 

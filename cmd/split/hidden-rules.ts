@@ -2,16 +2,16 @@
 
 import { revisionsOfShard, shardOfSelection } from "../../client/wire/shard-key.ts";
 import { definitionText } from "../../server/domains/indexes/store/index-text.ts";
-import { dueKey, duePrefix, jobGroupLanes } from "../../server/state/commands/job-rows.ts";
+import { dueKey, duePrefix, jobGroupLanes } from "../../server/domains/jobs/state/job-rows.ts";
 import { firstKey } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { IndexList, StoredIndex } from "../../server/domains/indexes/state/index-list.ts";
 import { textOf } from "../../server/domains/indexes/state/index-rows.ts";
-import { migrationRow } from "../../server/state/jobs/job-migration.ts";
-import { encodeRecord, jobInRecord } from "../../server/state/jobs/job-record.ts";
-import { jobStateIn } from "../../server/state/jobs/job-state.ts";
-import { queueListKey } from "../../server/state/jobs/job-table.ts";
-import { queueOfPrefix, stateRowOf } from "../../server/state/jobs/job-view.ts";
+import { migrationRow } from "../../server/domains/jobs/state/job-migration.ts";
+import { encodeRecord, jobInRecord } from "../../server/domains/jobs/state/job-record.ts";
+import { jobStateIn } from "../../server/domains/jobs/state/job-state.ts";
+import { queueListKey } from "../../server/domains/jobs/state/job-table.ts";
+import { queueOfPrefix, stateRowOf } from "../../server/domains/jobs/state/job-view.ts";
 import {
   isHidden,
   leaseKey,

@@ -11,7 +11,7 @@ import { sendOperation } from "../../server/api/operations/sending.ts";
 import {
   jobHistoryRenewalMs,
   keepJobHistory,
-} from "../../server/domains/jobs/history-operation.ts";
+} from "../../server/domains/jobs/routes/history-operation.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import type { Status } from "../../server/store/store.ts";
 import { wholeNumber } from "../../node/config/flag-parsers.ts";

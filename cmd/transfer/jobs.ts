@@ -1,12 +1,12 @@
 /**
- * Jobs in an export and an import. The key of a job has the time at which it is due (`server/state/commands/job-rows.ts`). That
+ * Jobs in an export and an import. The key of a job has the time at which it is due (`server/domains/jobs/state/job-rows.ts`). That
  * is the time of the log, which differs between clusters, because it stands still while all nodes are down. So an export
  * adds the time that remains, and an import makes a new key of it, with the same lane and ordinal. Dates and schedules have wall times,
  * which stay unchanged.
  */
 
 import { shardKeyOfPrefix, shardOfKey, type ShardLayout } from "../../client/wire/shard-key.ts";
-import { countJobs } from "../../server/domains/jobs/operations.ts";
+import { countJobs } from "../../server/domains/jobs/routes/operations.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import {
@@ -19,13 +19,13 @@ import {
   scheduleLane,
   tokenOf,
   type TokenParts,
-} from "../../server/state/commands/job-rows.ts";
-import { queueOfGateRow, usedKey } from "../../server/state/jobs/job-gate.ts";
-import { laneOfState } from "../../server/state/jobs/job-groups.ts";
-import { isJobState } from "../../server/state/jobs/job-migration.ts";
-import { jobStateIn } from "../../server/state/jobs/job-state.ts";
-import { heldIdOf } from "../../server/state/jobs/reused-ids.ts";
-import { pageOfKey, recordIn } from "../../server/state/jobs/step-pages.ts";
+} from "../../server/domains/jobs/state/job-rows.ts";
+import { queueOfGateRow, usedKey } from "../../server/domains/jobs/state/job-gate.ts";
+import { laneOfState } from "../../server/domains/jobs/state/job-groups.ts";
+import { isJobState } from "../../server/domains/jobs/state/job-migration.ts";
+import { jobStateIn } from "../../server/domains/jobs/state/job-state.ts";
+import { heldIdOf } from "../../server/domains/jobs/state/reused-ids.ts";
+import { pageOfKey, recordIn } from "../../server/domains/jobs/state/step-pages.ts";
 import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";

@@ -4,7 +4,7 @@
  */
 
 import { exitCodes, StartError } from "../../node/process/exit.ts";
-import { jobStateIn } from "../../server/state/jobs/job-state.ts";
+import { jobStateIn } from "../../server/domains/jobs/state/job-state.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
 import { StoreRefused } from "./batches.ts";
 import type { Exported } from "./entry.ts";

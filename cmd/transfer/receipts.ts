@@ -15,7 +15,10 @@ import { Buffer } from "node:buffer";
 import { randomUUID } from "node:crypto";
 import { callsPrefix } from "../../client/objects/call-rows.ts";
 import { denoQueue } from "../../server/domains/deno/state/deno-write.ts";
-import { receiptPrefix, receiptType as contentType } from "../../server/state/commands/job-rows.ts";
+import {
+  receiptPrefix,
+  receiptType as contentType,
+} from "../../server/domains/jobs/state/job-rows.ts";
 import { noBytes } from "../../server/state/commands/row.ts";
 import type { Exported } from "./entry.ts";
 

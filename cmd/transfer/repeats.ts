@@ -2,8 +2,8 @@
 
 import { placeOfIndexKey } from "../../client/objects/call-rows.ts";
 import { exitCodes, StartError } from "../../node/process/exit.ts";
-import { tokenOf } from "../../server/state/commands/job-rows.ts";
-import { reusedIdIn } from "../../server/state/jobs/reused-ids.ts";
+import { tokenOf } from "../../server/domains/jobs/state/job-rows.ts";
+import { reusedIdIn } from "../../server/domains/jobs/state/reused-ids.ts";
 import { renderKey } from "../../server/store/format/terminal-text.ts";
 import type { RemoteStore } from "../remote/remote-store.ts";
 import { BatchWriter, StoreRefused } from "./batches.ts";

@@ -8,10 +8,15 @@ import {
   jobValueKey,
   partsOfToken,
   receiptPrefix,
-} from "../../server/state/commands/job-rows.ts";
-import { laneOfState } from "../../server/state/jobs/job-groups.ts";
-import { jobStateIn } from "../../server/state/jobs/job-state.ts";
-import { heldIdOf, idInKeys, stemOf, stemOfId } from "../../server/state/jobs/reused-ids.ts";
+} from "../../server/domains/jobs/state/job-rows.ts";
+import { laneOfState } from "../../server/domains/jobs/state/job-groups.ts";
+import { jobStateIn } from "../../server/domains/jobs/state/job-state.ts";
+import {
+  heldIdOf,
+  idInKeys,
+  stemOf,
+  stemOfId,
+} from "../../server/domains/jobs/state/reused-ids.ts";
 import type { CommandStore } from "../../server/store/command-store.ts";
 import { StoreRefused } from "./batches.ts";
 import type { Exported } from "./entry.ts";

@@ -4,7 +4,11 @@
  */
 
 import type { ShardLayout } from "../../client/wire/shard-key.ts";
-import { jobResultKey, jobValueKey, scheduleLane } from "../../server/state/commands/job-rows.ts";
+import {
+  jobResultKey,
+  jobValueKey,
+  scheduleLane,
+} from "../../server/domains/jobs/state/job-rows.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
 import { listed, listedMax, type Exported } from "./entry.ts";

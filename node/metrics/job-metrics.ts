@@ -1,7 +1,7 @@
 /** The metrics `kv_jobs_*`, of the queues in all replicas of a node. */
 
 import { counter, gauge, type Metric, type Sample } from "../../server/api/metrics/metrics.ts";
-import type { QueueFigures, ScrapedQueues } from "../../server/domains/jobs/queue-monitor.ts";
+import type { QueueFigures, ScrapedQueues } from "../../server/domains/jobs/store/queue-monitor.ts";
 
 export function jobMetrics({ queues, ended, ageMs }: ScrapedQueues): Metric[] {
   const samples = (valueOf: (figures: QueueFigures) => number): Sample[] =>

@@ -7,7 +7,7 @@ import type { ResponseBudget } from "../../server/budget/response-budget.ts";
 import type { Status } from "../../server/store/store.ts";
 import type { StandbyInfo } from "../../server/store/standby.ts";
 import type { Finding } from "../../server/domains/keyspaces/health/findings.ts";
-import type { ScrapedQueues } from "../../server/domains/jobs/queue-monitor.ts";
+import type { ScrapedQueues } from "../../server/domains/jobs/store/queue-monitor.ts";
 import type { Replica } from "../../server/replica/loop/replica.ts";
 import {
   counter,

@@ -6,7 +6,7 @@
 import { relative } from "node:path";
 import type { Metric } from "../../server/api/metrics/metrics.ts";
 import { ControlCopy, type ControlCopyOptions } from "../../server/app/keyspaces/control-copy.ts";
-import type { MonitoredReplica } from "../../server/domains/jobs/queue-monitor.ts";
+import type { MonitoredReplica } from "../../server/domains/jobs/store/queue-monitor.ts";
 import { ClusterKeyspaces } from "../../server/domains/keyspaces/cluster-keyspaces.ts";
 import { nameOfShard } from "../../server/domains/keyspaces/placement/catalog-views.ts";
 import type { Finding } from "../../server/domains/keyspaces/health/findings.ts";

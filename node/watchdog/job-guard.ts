@@ -4,7 +4,7 @@ import type { GuardedJob, JobGuard } from "../../client/requests/local-workers.t
 import { delay } from "../../server/base/delay.ts";
 import type { Clock } from "../../server/ports.ts";
 import { noticeMs } from "../../server/protocol/block-notice.ts";
-import { partsOfToken } from "../../server/state/commands/job-rows.ts";
+import { partsOfToken } from "../../server/domains/jobs/state/job-rows.ts";
 import type { BlockedNodes } from "./blocked-nodes.ts";
 import type { Watchdog } from "./watchdog.ts";
 

@@ -4,7 +4,7 @@ import { sortedDeclarations, type Declaration } from "../api/operations/command.
 import { keyDeclarations } from "../domains/keys/operations.ts";
 import { denoDeclarations } from "../domains/deno/routes/operations.ts";
 import { leaseDeclarations } from "../domains/leases/operations.ts";
-import { addJobOperation, jobDeclarations } from "../domains/jobs/operations.ts";
+import { addJobOperation, jobDeclarations } from "../domains/jobs/routes/operations.ts";
 import { seriesDeclarations } from "../domains/series/routes/commands.ts";
 import { clusterDeclarations } from "../domains/cluster/operations.ts";
 import { keyspaceDeclarations } from "../domains/keyspaces/operations.ts";

@@ -1,10 +1,10 @@
 /** Answers queries from the rows. Nothing changes, and there is no log entry. */
 
-import { duePrefixOf, mayBeOfJob, partsOfToken } from "./commands/job-rows.ts";
+import { duePrefixOf, mayBeOfJob, partsOfToken } from "../domains/jobs/state/job-rows.ts";
 import type { KeyRange } from "./commands/key-range.ts";
-import { JobListing } from "./jobs/job-listing.ts";
-import { isMigrating } from "./jobs/job-migration.ts";
-import { JobView } from "./jobs/job-view.ts";
+import { JobListing } from "../domains/jobs/state/job-listing.ts";
+import { isMigrating } from "../domains/jobs/state/job-migration.ts";
+import { JobView } from "../domains/jobs/state/job-view.ts";
 import type { CountQuery, CountResult, Query, QueryResult } from "./commands/command.ts";
 import { resultBytesMax } from "./commands/transaction.ts";
 import type { Index } from "../raft/entry.ts";

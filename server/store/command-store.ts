@@ -4,7 +4,7 @@
  */
 
 import type { Failure, Result } from "./failure.ts";
-import type { TakenJob, Taking } from "./jobs.ts";
+import type { TakenJob, Taking } from "../domains/jobs/store/job-port.ts";
 import type { ListRowsOptions } from "./options.ts";
 import type { ListAnswer, Store } from "./store.ts";
 import type { WatchAnswer, WatchOptions } from "./watching.ts";

@@ -1,6 +1,6 @@
 /** The keys, ranges and leases that a transaction names, on both of its sides. A lock or an election counts as the key of its name. */
 
-import { dueKey, duePrefix, valueKeyOfJob } from "../state/commands/job-rows.ts";
+import { dueKey, duePrefix, valueKeyOfJob } from "../domains/jobs/state/job-rows.ts";
 import type { KeyRange } from "../state/commands/key-range.ts";
 import type { TransactionCommand } from "../state/commands/transaction.ts";
 

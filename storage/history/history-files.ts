@@ -32,7 +32,7 @@ import {
   type BesideBackup,
   type HistoryStore,
 } from "../../server/state/history/port.ts";
-import { hasGapsInHistory } from "../../server/state/jobs/job-history.ts";
+import { hasGapsInHistory } from "../../server/domains/jobs/state/job-history.ts";
 import type { RowChanged } from "../../server/state/port/changes.ts";
 import { isHidden } from "../../server/state/rows/hidden-rows.ts";
 import type { StateMachine } from "../../server/state/port/port.ts";

@@ -5,7 +5,7 @@
 
 import type { Row } from "../../server/state/commands/row.ts";
 import type { Index } from "../../server/raft/entry.ts";
-import { fullPageBytes, pageOfKey } from "../../server/state/jobs/step-pages.ts";
+import { fullPageBytes, pageOfKey } from "../../server/domains/jobs/state/step-pages.ts";
 import { KeyedRing, type Place } from "./keyed-ring.ts";
 
 /**

@@ -13,7 +13,7 @@ import {
   logLane,
   scheduleLane,
   wallLane,
-} from "../../server/state/commands/job-rows.ts";
+} from "../../server/domains/jobs/state/job-rows.ts";
 
 const many = (count: number, keyOf: (id: string) => string): string[] =>
   Array.from({ length: count }, (_, at) => keyOf(String(at).padStart(6, "0")));

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
 import { putDatedKeys } from "../node/shards/dated-keys.ts";
-import { fillSampleQueue } from "../node/shards/sample-queue.ts";
+import { fillSampleQueue } from "../server/domains/jobs/node/shards/sample-queue.ts";
 import { Cluster } from "./cluster.ts";
 import { createKeyspaceAt } from "./keyspaces.ts";
 import { scenario } from "./scope.ts";

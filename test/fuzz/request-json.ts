@@ -1,7 +1,7 @@
 /** The scanners of request bodies agree with `JSON.parse`, whatever the strings and the white space of a body are. */
 
 import * as assert from "uvu/assert";
-import { valueJsonIn } from "../../server/domains/jobs/signal-value.ts";
+import { valueJsonIn } from "../../server/domains/jobs/routes/signal-value.ts";
 import { excessIn, parseRequestJson } from "../../server/store/format/request-json.ts";
 import type { Tape } from "./tape.ts";
 

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Jobs } from "../../client/client.ts";
 import { must } from "../../server/base/assert.ts";
-import { story } from "./job-scene.ts";
+import { story } from "../server/domains/jobs/lab/job-scene.ts";
 import { rejection, relayedClient, type ClientRelay } from "./relayed-client.ts";
 
 const numbers = (length: number): number[] => Array.from({ length }, (_, at) => at);

@@ -11,7 +11,7 @@ import { sessionStore } from "../../client/adapters/express-session.ts";
 import { keyvStore } from "../../client/adapters/keyv.ts";
 import type { Lab } from "../../lab/simulate.ts";
 import { session } from "../client/libraries.ts";
-import { story } from "./job-scene.ts";
+import { story } from "../server/domains/jobs/lab/job-scene.ts";
 
 const lifeMs = 300_000;
 

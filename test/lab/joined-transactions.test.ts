@@ -8,7 +8,7 @@ import type { AddOptions, Client, Jobs } from "../../client/client.ts";
 import { simulate, type Lab } from "../../lab/simulate.ts";
 import { kvErrorOf } from "../client/errors.ts";
 import { allOf } from "../client/store.ts";
-import { taken } from "./job-scene.ts";
+import { taken } from "../server/domains/jobs/lab/job-scene.ts";
 import { relayedClient } from "./relayed-client.ts";
 
 const User = z.object({ email: z.string().toLowerCase(), plan: z.string().default("free") });

@@ -6,7 +6,7 @@ import { json, type Client } from "../../client/client.ts";
 import { simulate, type Lab } from "../../lab/simulate.ts";
 import { scopedTest } from "../e2e/scope.ts";
 import { codeBlocks, pageAt } from "../style/manual.ts";
-import { until } from "./job-scene.ts";
+import { until } from "../server/domains/jobs/lab/job-scene.ts";
 import { loadRecipes } from "./recipe-code.ts";
 import { relayedClient } from "./relayed-client.ts";
 

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Client } from "../../client/client.ts";
-import { story } from "./job-scene.ts";
+import { story } from "../server/domains/jobs/lab/job-scene.ts";
 
 const ttlMs = 2_500;
 /** A request reaches the leader within this time. */

@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { z } from "zod";
 import { json } from "../../client/client.ts";
 import { object } from "../../client/objects/object.ts";
-import { story, taken } from "./job-scene.ts";
+import { story, taken } from "../server/domains/jobs/lab/job-scene.ts";
 import { rejection, relayedClient } from "./relayed-client.ts";
 
 const user = z.object({ email: z.string().toLowerCase() });

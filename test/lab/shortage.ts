@@ -13,9 +13,9 @@ import { machineNumbers } from "../../server/state/commands/command-header.ts";
 import type { TransactionOperation } from "../../server/state/commands/transaction.ts";
 /* oxlint-disable import/no-unassigned-import -- each file registers its tests */
 import "./locks.test.ts";
-import "./jobs.test.ts";
-import "./job-batches.test.ts";
-import "./workers.test.ts";
+import "../server/domains/jobs/lab/jobs.test.ts";
+import "../server/domains/jobs/lab/job-batches.test.ts";
+import "../server/domains/jobs/lab/workers.test.ts";
 import "../server/domains/objects/lab/object-life.test.ts";
 import "../server/domains/objects/lab/alarms.test.ts";
 

@@ -15,7 +15,7 @@ import { OwnWrites } from "../../client/keys/own-writes.ts";
 import { partsOfCommit } from "../../client/keys/transaction.ts";
 import { object } from "../../client/objects/object.ts";
 import { simulate, type Lab } from "../../lab/simulate.ts";
-import { startWorker, story, taken } from "./job-scene.ts";
+import { startWorker, story, taken } from "../server/domains/jobs/lab/job-scene.ts";
 import { elsewhere, rejection, relayedClient } from "./relayed-client.ts";
 import { checkDrawn, checkTable } from "./transact-programs.ts";
 

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { json, type Client } from "../../client/client.ts";
-import { story } from "./job-scene.ts";
+import { story } from "../server/domains/jobs/lab/job-scene.ts";
 import { rejection } from "./relayed-client.ts";
 import { checkDrawn, checkTable } from "./transact-programs.ts";
 

@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { z } from "zod";
 import { bytes, json, text, type Client, type Tx } from "../../client/client.ts";
 import { simulate } from "../../lab/simulate.ts";
-import { startWorker, story, taken } from "./job-scene.ts";
+import { startWorker, story, taken } from "../server/domains/jobs/lab/job-scene.ts";
 import { elsewhere, rejection, relayedClient } from "./relayed-client.ts";
 
 const numbersOf = (kv: Client) => kv.typed(json<number>(), "n/");

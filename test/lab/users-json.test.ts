@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { sessionStore } from "../../client/adapters/express-session.ts";
 import { keyvStore } from "../../client/adapters/keyv.ts";
-import { startWorker, story } from "./job-scene.ts";
+import { startWorker, story } from "../server/domains/jobs/lab/job-scene.ts";
 
 /** Some runtimes misread the second name after the first one. */
 const values = [{ a: 1, "\\": 7 }, { a: 1, "\n": 3 }, { payment: 9007199254740993n }];

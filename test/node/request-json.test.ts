@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { stepValueBytesMax } from "../../client/wire/step-records.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { batchPartsMax } from "../../server/state/commands/batch.ts";
-import { retriesMax } from "../../server/state/commands/job-rows.ts";
+import { retriesMax } from "../../server/domains/jobs/state/job-rows.ts";
 import { seriesValuesMax } from "../../server/domains/series/state/series-command.ts";
 import { jsonDepthMax, jsonValuesMax } from "../../server/store/format/request-json.ts";
 import { scenario, shared } from "../e2e/scope.ts";

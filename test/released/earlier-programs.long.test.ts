@@ -15,7 +15,7 @@ import { urlOfNode } from "../e2e/standby-scene.ts";
 import { until } from "../e2e/wait.ts";
 import { loadTimeoutMs } from "../faults/form.ts";
 import { lacksProgram, skipped } from "../harness/skipped.ts";
-import { startWorker } from "../lab/job-scene.ts";
+import { startWorker } from "../server/domains/jobs/lab/job-scene.ts";
 import { buildReleased, checkOutInto, whyNoHistory } from "./history.ts";
 import type { ClientModule } from "./upgrade-client.ts";
 

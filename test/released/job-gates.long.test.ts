@@ -8,7 +8,7 @@ import { simulate, type Lab } from "../../lab/simulate.ts";
 import { lastRelease } from "../e2e/executable.ts";
 import { scopedTest } from "../e2e/scope.ts";
 import { skipped } from "../harness/skipped.ts";
-import { startWorker, until } from "../lab/job-scene.ts";
+import { startWorker, until } from "../server/domains/jobs/lab/job-scene.ts";
 import { relayedClient } from "../lab/relayed-client.ts";
 import { checkOutReleased, whyNoHistory } from "./history.ts";
 

@@ -13,7 +13,7 @@ import { scopedTest } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
 import { checkOutReleased, whyNoHistory } from "./history.ts";
-import { leftOfQueue } from "../lab/left-of-queue.ts";
+import { leftOfQueue } from "../server/domains/jobs/lab/left-of-queue.ts";
 
 const waitMs = 120_000;
 const inOrder = { group: "g", groupMax: 1 };

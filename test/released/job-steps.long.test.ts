@@ -10,7 +10,7 @@ import { KvProcess } from "../e2e/process.ts";
 import { scopedTest } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
-import { startWorker } from "../lab/job-scene.ts";
+import { startWorker } from "../server/domains/jobs/lab/job-scene.ts";
 import { buildReleased, checkOutReleased, whyNoHistory } from "./history.ts";
 import { replaceNode } from "./upgrade.ts";
 

@@ -9,7 +9,7 @@ import { createKeyspaceAt } from "../e2e/keyspaces.ts";
 import { scenario } from "../e2e/scope.ts";
 import { scripts } from "../e2e/shell-scripts.ts";
 import { skipped } from "../harness/skipped.ts";
-import { fillSampleQueue } from "../node/shards/sample-queue.ts";
+import { fillSampleQueue } from "../server/domains/jobs/node/shards/sample-queue.ts";
 import { buildReleased, whyNoHistory } from "./history.ts";
 
 scenario("the export and the import of 2.0.0 carry jobs and streams", async (scope) => {

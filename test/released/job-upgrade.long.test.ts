@@ -10,7 +10,7 @@ import { scopedTest } from "../e2e/scope.ts";
 import { urlOfNode } from "../e2e/standby-scene.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
-import { leftOfQueue } from "../lab/left-of-queue.ts";
+import { leftOfQueue } from "../server/domains/jobs/lab/left-of-queue.ts";
 import { assertSameDigest } from "./digest.ts";
 import { whyNoHistory } from "./history.ts";
 import { startReleased } from "./upgrade.ts";

@@ -24,7 +24,7 @@ import { newestRules } from "../../server/state/keys/newest-rules.ts";
 import { index } from "../../server/raft/entry.ts";
 import { deadlinesMax } from "../../server/state/earlier/deadline-limit.ts";
 import { shallowIndexRules } from "../../server/state/earlier/shallow-indexes.ts";
-import { lineOf } from "../../server/state/jobs/step-pages.ts";
+import { lineOf } from "../../server/domains/jobs/state/step-pages.ts";
 import { rulesIn } from "../../server/state/rules.ts";
 import { execute } from "../../server/state/keys/execute.ts";
 import { rowOf } from "../../server/state/rows/rows.ts";

@@ -10,7 +10,7 @@ import { lastRelease } from "../e2e/executable.ts";
 import { scopedTest } from "../e2e/scope.ts";
 import { until } from "../e2e/wait.ts";
 import { skipped } from "../harness/skipped.ts";
-import { startWorker } from "../lab/job-scene.ts";
+import { startWorker } from "../server/domains/jobs/lab/job-scene.ts";
 import { buildReleased, checkOutReleased, whyNoHistory } from "./history.ts";
 
 const waitMs = 120_000;

@@ -14,7 +14,7 @@ import {
 import type { ClusterNode } from "../e2e/cluster.ts";
 import { urlOfNode } from "../e2e/standby-scene.ts";
 import { loadTimeoutMs } from "../faults/form.ts";
-import { startWorker, taken } from "../lab/job-scene.ts";
+import { startWorker, taken } from "../server/domains/jobs/lab/job-scene.ts";
 import sample from "./4fffa1e9.json" with { type: "json" };
 import { assertRequests, assertValues, type StoredRequest } from "./stored-samples.ts";
 

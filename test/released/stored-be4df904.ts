@@ -8,7 +8,7 @@ import { bytes, type Client, connect, json, KvError } from "../../client/client.
 import type { ClusterNode } from "../e2e/cluster.ts";
 import { urlOfNode } from "../e2e/standby-scene.ts";
 import { loadTimeoutMs } from "../faults/form.ts";
-import { startWorker, taken } from "../lab/job-scene.ts";
+import { startWorker, taken } from "../server/domains/jobs/lab/job-scene.ts";
 import sample from "./be4df904.json" with { type: "json" };
 import { assertGroupsContinue } from "./stored-4fffa1e9.ts";
 import { assertFlowsEnd, assertTailEnds, countersOf } from "./stored-flows.ts";

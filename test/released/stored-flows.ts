@@ -3,7 +3,7 @@
 import * as assert from "uvu/assert";
 import { type Client, json, type KvError, type ResumableJob } from "../../client/client.ts";
 import { loadTimeoutMs } from "../faults/form.ts";
-import { startWorker } from "../lab/job-scene.ts";
+import { startWorker } from "../server/domains/jobs/lab/job-scene.ts";
 import sample from "./be4df904.json" with { type: "json" };
 
 interface Age {

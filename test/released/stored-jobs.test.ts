@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { simulate } from "../../lab/simulate.ts";
-import { startWorker, until } from "../lab/job-scene.ts";
+import { startWorker, until } from "../server/domains/jobs/lab/job-scene.ts";
 
 const at = Date.UTC(2_001, 0);
 const state = '{"attempt":0,"retryMs":[100,1000,5000,30000,60000],"keepIdMs":86400000}';

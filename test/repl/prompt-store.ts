@@ -1,7 +1,7 @@
 /** The store for tests of the prompt. It notes its calls, and describes an example of a larger cluster. */
 
 import { sendLocally } from "./dispatching.ts";
-import type { Taking } from "../../server/store/jobs.ts";
+import type { Taking } from "../../server/domains/jobs/store/job-port.ts";
 import { passedGate } from "../../server/api/access/gate.ts";
 import type { HttpOptions } from "../../server/api/operations/http-options.ts";
 import type { Reach } from "../../server/api/operations/operation.ts";
@@ -20,7 +20,7 @@ import type {
   MembersAnswer,
   MemberChange,
 } from "../../server/store/cluster.ts";
-import { jobsOf } from "../../server/domains/jobs/job-queues.ts";
+import { jobsOf } from "../../server/domains/jobs/store/job-queues.ts";
 import type { CommandStore, SendOptions, SentRequest } from "../../server/store/command-store.ts";
 import type { TraceAnswer } from "../../server/store/trace.ts";
 import { exampleTrace } from "../server/example-trace.ts";

@@ -33,10 +33,10 @@ import { encodeIndexCommand } from "../../server/domains/indexes/state/field-ind
 import type { Row } from "../../server/state/commands/row.ts";
 import { dueSlices } from "../../server/domains/indexes/state/slices.ts";
 import { featuresOfRelease, type HeldRelease } from "../../server/state/features/known-features.ts";
-import { migrationKey } from "../../server/state/jobs/job-migration.ts";
+import { migrationKey } from "../../server/domains/jobs/state/job-migration.ts";
 import type { MemberChange } from "../../server/store/cluster.ts";
 import type { Failure } from "../../server/store/failure.ts";
-import type { JobReplica } from "../../server/store/job-surroundings.ts";
+import type { JobReplica } from "../../server/domains/jobs/store/job-surroundings.ts";
 import type { KeyHistoryOptions, ListRowsOptions } from "../../server/store/options.ts";
 import { ResponseBudget } from "../../server/budget/response-budget.ts";
 import { HistoryFiles } from "../../storage/history/history-files.ts";

@@ -156,12 +156,12 @@ export const regressions: readonly Regression[] = [
     file: "server/state/earlier/earlier-jobs.ts",
     find: "  stateToTake: (bytes) => firstFields(fieldsOf(decodeJson(bytes))),\n",
     replace: "",
-    testFile: "test/server/state/earlier-jobs.test.ts",
+    testFile: "test/server/domains/jobs/state/earlier-jobs.test.ts",
     testName: "before job options, a take drops the error of a job",
   },
   {
     name: "a retry overwrites a job with the same id",
-    file: "server/state/jobs/job-moves.ts",
+    file: "server/domains/jobs/state/job-moves.ts",
     find: "(isRetry && jobs.has(queue, job.id))",
     replace: "false",
     testFile: "test/server/domains/jobs/job-rows.test.ts",
@@ -177,7 +177,7 @@ export const regressions: readonly Regression[] = [
   },
   {
     ...plantedBug("client: one lost job ends the worker"),
-    testFile: "test/lab/workers.test.ts",
+    testFile: "test/server/domains/jobs/lab/workers.test.ts",
     testName: "a worker that loses a job before it begins goes on with the next one",
   },
   {

@@ -8,7 +8,7 @@ import type { PlainCommand } from "../../server/state/commands/command.ts";
 import { transactionOf } from "../../server/state/commands/transaction.ts";
 import { automaticFeatures } from "../../server/state/features/known-features.ts";
 import { shortRequestKeptMs } from "../../server/state/port/stored-requests.ts";
-import { firstTokenOf, putJobInOrder } from "../../server/api/operations/new-jobs.ts";
+import { firstTokenOf, putJobInOrder } from "../../server/domains/jobs/store/new-jobs.ts";
 import { withScene } from "./store-scene.ts";
 
 const storedCount = 12_000;

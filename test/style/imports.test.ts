@@ -138,7 +138,7 @@ const table: readonly Rule[] = [
   { from: "examples/resumable-chat.ts", may: ["kv/", "node:"] },
   { from: "examples/", may: ["kv/", "zod"] },
   // The page runs in browsers. It shares the small parts that need nothing else.
-  { from: "console/", may: ["console/", "client/", "server/state/commands/job-rows.ts"] },
+  { from: "console/", may: ["console/", "client/", "server/domains/jobs/state/job-rows.ts"] },
   { from: "test/", may: [""] },
   { from: "scripts/reference/", may: ["scripts/", "cmd/", "node/", "repl/", "server/", "node:"] },
   { from: "scripts/", may: ["scripts/", "node:"] },

@@ -154,7 +154,9 @@ test("the declaration that the manual shows is that of the source", () => {
   const { text = "" } = pages.find(({ path }) => path === "docs/internals/architecture.md") ?? {};
   const [, shown = "missing"] =
     /## Add an operation[^]*?```typescript\n([^]*?)```/.exec(text) ?? [];
-  const source = codeFiles().find(({ path }) => path === "server/domains/jobs/token-operations.ts");
+  const source = codeFiles().find(
+    ({ path }) => path === "server/domains/jobs/routes/token-operations.ts",
+  );
   assert.ok(source?.text.includes(shown), shown);
 });
 

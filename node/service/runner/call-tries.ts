@@ -18,7 +18,7 @@ import type { ObjectHost } from "../../../client/objects/object-host.ts";
 import { keyOfObject } from "../../../client/objects/object-run.ts";
 import type { ObjectsInUse } from "../../../client/objects/objects-in-use.ts";
 import { unreachable } from "../../../server/base/assert.ts";
-import { retryMsDefault } from "../../../server/state/commands/job-rows.ts";
+import { retryMsDefault } from "../../../server/domains/jobs/state/job-rows.ts";
 import { needsTrial, recordOf, type Trials } from "../guard/trials.ts";
 import type { CallCounts } from "./call-counts.ts";
 import { Deliveries } from "./deliveries.ts";

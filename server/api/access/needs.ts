@@ -3,14 +3,14 @@
  * operation or a condition that is missing here does not compile.
  */
 
-import { duePrefix, jobValueKey, valueKeyOfJob } from "../../state/commands/job-rows.ts";
+import { duePrefix, jobValueKey, valueKeyOfJob } from "../../domains/jobs/state/job-rows.ts";
 import {
   isRestart,
   type TransactionCondition,
   type TransactionOperation,
   type TransactionCommand,
 } from "../../state/commands/transaction.ts";
-import { jobOfCondition } from "../../state/jobs/job-outputs.ts";
+import { jobOfCondition } from "../../domains/jobs/state/job-outputs.ts";
 import { streamOfKey, streamRowsPrefix } from "../../domains/streams/state/stream-rows.ts";
 import { archiveElections } from "../../store/archive.ts";
 import type { ClusterPort } from "../../store/cluster.ts";

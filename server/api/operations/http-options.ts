@@ -2,7 +2,7 @@
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { Failure, Result } from "../../store/failure.ts";
-import type { JobSurroundings } from "../../store/job-surroundings.ts";
+import type { JobSurroundings } from "../../domains/jobs/store/job-surroundings.ts";
 import type { FailureDomain, KeyspacePort } from "../../store/keyspaces.ts";
 import type { ResponseBudget } from "../../budget/response-budget.ts";
 import type { ClusterGuardOptions } from "../access/cluster-guard.ts";

@@ -32,7 +32,7 @@ import { integerJson } from "../../store/format/json-row.ts";
 import { readIncrement, readLifetime } from "../../store/format/transaction-json.ts";
 import type { Match } from "../../store/options.ts";
 import { keyOfItem, batchItemsIn } from "./batch-body.ts";
-import { outlineOf, resultsJson } from "./transaction-jobs.ts";
+import { outlineOf, resultsJson } from "../jobs/routes/transaction-jobs.ts";
 import { pathIn } from "./transaction.ts";
 import { isCount } from "../../base/json.ts";
 

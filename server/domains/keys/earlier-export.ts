@@ -6,7 +6,7 @@
  */
 
 import type { RequestHead } from "../../api/http/answer.ts";
-import { jobOfKey } from "../../state/commands/job-rows.ts";
+import { jobOfKey } from "../jobs/state/job-rows.ts";
 import { streamRowsPrefix } from "../streams/state/stream-rows.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";
 import type { Store } from "../../store/store.ts";

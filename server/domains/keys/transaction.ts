@@ -11,7 +11,7 @@ import {
   valueProperties,
 } from "../../api/operations/common-fields.ts";
 import { jsonOfBody } from "../../api/operations/input.ts";
-import { newJobFields } from "../../api/operations/job-fields.ts";
+import { newJobFields } from "../jobs/store/job-fields.ts";
 import {
   concernsNoJob,
   requestedTransactionOf,
@@ -19,7 +19,7 @@ import {
 } from "../../api/operations/requested-transaction.ts";
 import { jsonContent, sendOperation } from "../../api/operations/sending.ts";
 import { byKeyInBody } from "../../api/operations/shard-concern.ts";
-import { stepFields } from "../../api/operations/step-fields.ts";
+import { stepFields } from "../jobs/store/step-fields.ts";
 import { defaultLimits } from "../../limits.ts";
 import { conditionsMax, operationsMax, rangeRowsMax } from "../../state/commands/transaction.ts";
 import type { CommandStore, SendOptions, SentRequest } from "../../store/command-store.ts";
@@ -29,7 +29,7 @@ import { resultJson } from "../../store/format/transaction-json.ts";
 import type { TransactionAnswer } from "../../store/store.ts";
 import { dateField, putTtlField, touchTtlField } from "./deadline-fields.ts";
 import { integerField as integer, keyLeaseField } from "./fields.ts";
-import { firstKeyWithJobs, transactWithJobs } from "./transaction-jobs.ts";
+import { firstKeyWithJobs, transactWithJobs } from "../jobs/routes/transaction-jobs.ts";
 import { failedOperationIn } from "../../store/failure-reason.ts";
 
 // These schemas only describe the JSON. `requestedTransactionOf` reads it, and its errors name the place in the JSON.

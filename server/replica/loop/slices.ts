@@ -1,6 +1,6 @@
 /**
  * Proposes the slices that build, sweep and clear indexes of values (`server/domains/indexes/state/slices.ts`), and those that migrate
- * jobs (`server/state/jobs/job-migration.ts`), while this replica leads.
+ * jobs (`server/domains/jobs/state/job-migration.ts`), while this replica leads.
  *
  * A wave (`wave-pace.ts`) has equally many slices of each kind that is due. They follow the keys that clients create. Otherwise a
  * build might never end, and removed keys would pile up.
@@ -18,7 +18,7 @@ import { encodeIndexCommand, type IndexSlice } from "../../domains/indexes/state
 import { encodeCommand } from "../../state/commands/command-codec.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
 import { hasBaseline, isActive } from "../../state/features/known-features.ts";
-import { isSliceDue } from "../../state/jobs/job-migration.ts";
+import { isSliceDue } from "../../domains/jobs/state/job-migration.ts";
 import { dueSlices, sliceKeys } from "../../domains/indexes/state/slices.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 import { WavePace } from "./wave-pace.ts";

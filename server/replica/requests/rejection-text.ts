@@ -2,12 +2,12 @@
  * Turns the reason why an operation was rejected into a sentence for the client, and names the field with the problem.
  */
 
-import { lostJob, unknownJob } from "../../store/jobs.ts";
+import { lostJob, unknownJob } from "../../domains/jobs/store/job-port.ts";
 import { isInexact } from "../../domains/indexes/state/field-index.ts";
 import type { Rejection } from "../../state/commands/rejection.ts";
 import { offsetText } from "../../domains/streams/state/stream.ts";
 import type { FailedResult } from "../../state/commands/transaction.ts";
-import { laterSignalBytesMax } from "../../state/jobs/job-signals.ts";
+import { laterSignalBytesMax } from "../../domains/jobs/state/job-signals.ts";
 import { unreachable } from "../../base/assert.ts";
 import { renderTime } from "../../store/format/time-text.ts";
 

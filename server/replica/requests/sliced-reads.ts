@@ -29,7 +29,7 @@ import type { KeyFollower } from "../watch/watches.ts";
 import { KeptRows } from "./kept-rows.ts";
 import { needsOf, ReadSlice, sliceMs, SliceOver, type SliceRules } from "./read-slice.ts";
 import { readsJobs } from "../../state/answer-query.ts";
-import { recordPrefix } from "../../state/jobs/job-record.ts";
+import { recordPrefix } from "../../domains/jobs/state/job-record.ts";
 import { readsIndex } from "../../domains/indexes/state/index-view.ts";
 
 /** A read without effects. It may be called several times. */

@@ -20,8 +20,8 @@ import { Watches, type Opened, type SharedByWatches, type WatchLimits } from "..
 import type { Watched } from "../watch/watch-index.ts";
 import type { WatchAnswer, WatchBatches, WatchOptions } from "../../store/watching.ts";
 import type { WatchEnd, Watcher } from "../watch/watcher.ts";
-import type { JobEnd } from "../../state/rows/job-ends.ts";
-import type { QueueNews } from "../../state/rows/queue-news.ts";
+import type { JobEnd } from "../../domains/jobs/state/job-ends.ts";
+import type { QueueNews } from "../../domains/jobs/state/queue-news.ts";
 
 function watchedOf(options: WatchOptions): Watched {
   const { key, prefix = "", start, end } = options;

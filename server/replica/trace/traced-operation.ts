@@ -6,7 +6,7 @@ import {
   machineNumbers,
 } from "../../state/commands/command-header.ts";
 import type { Command } from "../../state/commands/command.ts";
-import { duePrefix } from "../../state/commands/job-rows.ts";
+import { duePrefix } from "../../domains/jobs/state/job-rows.ts";
 import { decodeSeriesCommand } from "../../domains/series/state/series-codec.ts";
 import type { SeriesCommand } from "../../domains/series/state/series-command.ts";
 import type { TransactionOperation } from "../../state/commands/transaction.ts";

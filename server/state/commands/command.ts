@@ -195,7 +195,7 @@ export interface ListQuery {
    * the next `delimiter` form one group. Null: return every row.
    */
   readonly groups: { readonly prefix: string; readonly delimiter: string } | null;
-  /** Also return the key form of jobs (`../jobs/job-listing.ts`). Only without `reverse`. */
+  /** Also return the key form of jobs (`server/domains/jobs/state/job-listing.ts`). Only without `reverse`. */
   readonly withJobs?: boolean;
   /** See `ScanOptions`. Only without `groups`. */
   readonly indexOnly?: boolean;

@@ -11,9 +11,9 @@ import { unreachable } from "../../base/assert.ts";
 import { ttlMsMax } from "./command.ts";
 import { dateMsMax, dateMsMin, type NewDeadline } from "./dates.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax, type Row } from "./row.ts";
-import { neverMs, partsOfToken } from "./job-rows.ts";
+import { neverMs, partsOfToken } from "../../domains/jobs/state/job-rows.ts";
 import { listStateBytes, readListState, writeListState } from "./list-state.ts";
-import { moveBytes, readMove, writeMove } from "./move-codec.ts";
+import { moveBytes, readMove, writeMove } from "../../domains/jobs/state/move-codec.ts";
 import { bytesPerUnit, fieldBytes, isKey, Writer, type Reader } from "./msgpack.ts";
 import {
   readStreamOperation,

@@ -111,7 +111,7 @@ export interface CancelJobOperation {
   readonly op: "cancelJob";
   readonly queue: string;
   readonly token: string;
-  /** The time of day. With it, a job with children is halted instead (`jobs/halted-parents.ts`). */
+  /** The time of day. With it, a job with children is halted instead (`server/domains/jobs/state/halted-parents.ts`). */
   readonly haltMs?: number;
 }
 
@@ -153,7 +153,7 @@ export interface MoveJobOperation {
 }
 
 /**
- * Appends a record to the steps of a job (`jobs/step-records.ts`). It fails if no taken job has the token, or if the job has a record
+ * Appends a record to the steps of a job (`server/domains/jobs/state/step-records.ts`). It fails if no taken job has the token, or if the job has a record
  * in the same place. The result is the result of a put.
  */
 export interface AppendStepOperation {
@@ -249,7 +249,7 @@ export type TransactionOperation =
   /** Puts or deletes the row `heldDatesKey`, with the result of a put or a delete. */
   | { readonly op: "holdDates" | "resumeDates" }
   | JobOperation
-  /** See `jobs/job-history.ts`. It has the result of a delete. */
+  /** See `server/domains/jobs/state/job-history.ts`. It has the result of a delete. */
   | { readonly op: "keepJobHistory" }
   | StreamOperation
   | AppendStepOperation;
@@ -260,7 +260,7 @@ export type JobOperation =
   | CancelJobOperation
   | FinishJobOperation
   | MoveJobOperation
-  /** A slice of `jobs/job-migration.ts`, with the result of a delete. */
+  /** A slice of `server/domains/jobs/state/job-migration.ts`, with the result of a delete. */
   | { readonly op: "migrateJobs" };
 
 export interface TransactionCommand {
@@ -353,7 +353,7 @@ export interface FailedResult {
   readonly position: number;
 }
 
-/** The operation may also change the state of a job (`../jobs/job-outputs.ts`). */
+/** The operation may also change the state of a job (`server/domains/jobs/state/job-outputs.ts`). */
 export const isRestart = (operation: {
   readonly op: string;
 }): operation is StreamOperation & { readonly action: "restart" } =>

@@ -7,12 +7,17 @@ import {
   jobStateBytes,
   valueKeyOfJob,
   type JobState,
-} from "../commands/job-rows.ts";
+} from "../../domains/jobs/state/job-rows.ts";
 import type { JobObservers } from "./jobs/indexed-jobs.ts";
 import { jobRulesOf, keyedRules, type KeyedRules } from "./jobs/keyed-rules.ts";
 import { earlierRecordRules } from "./job-returns.ts";
-import { jobRulesOfRecords, type JobRules } from "../jobs/job-rules.ts";
-import { fieldsOf, firstFields, takenState, usesSteps } from "../jobs/job-state.ts";
+import { jobRulesOfRecords, type JobRules } from "../../domains/jobs/state/job-rules.ts";
+import {
+  fieldsOf,
+  firstFields,
+  takenState,
+  usesSteps,
+} from "../../domains/jobs/state/job-state.ts";
 import type { Feature } from "../features/known-features.ts";
 
 export function earlierJobRules(newest: JobRules, has: (feature: Feature) => boolean): JobRules {

@@ -3,7 +3,7 @@
  * A request that is repeated after an upgrade gets such a result.
  */
 
-import { jobToken, partsOfToken } from "../commands/job-rows.ts";
+import { jobToken, partsOfToken } from "../../domains/jobs/state/job-rows.ts";
 
 /**
  * The tokens of jobs that were added together. They follow from the token of the first job, so the stored result has only

@@ -11,12 +11,12 @@ import {
   jobsOfId,
   type DebounceUpkeep,
   type LogMoment,
-} from "../jobs/debounced-jobs.ts";
-import type { Job } from "../jobs/job-record.ts";
-import type { RecordRules } from "../jobs/job-rules.ts";
-import { hasBegun } from "../jobs/job-state.ts";
-import type { Jobs } from "../jobs/job-table.ts";
-import { isDebounced } from "../jobs/reused-ids.ts";
+} from "../../domains/jobs/state/debounced-jobs.ts";
+import type { Job } from "../../domains/jobs/state/job-record.ts";
+import type { RecordRules } from "../../domains/jobs/state/job-rules.ts";
+import { hasBegun } from "../../domains/jobs/state/job-state.ts";
+import type { Jobs } from "../../domains/jobs/state/job-table.ts";
+import { isDebounced } from "../../domains/jobs/state/reused-ids.ts";
 
 /** A deferred job is due again in the entry after which all jobs of its id are deferred. The oldest job goes first. */
 class DeferredJobs implements DebounceUpkeep {

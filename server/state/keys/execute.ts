@@ -18,7 +18,7 @@ import type {
 } from "../commands/command.ts";
 import { writeDeno } from "../../domains/deno/state/deno-execution.ts";
 import { expire } from "./expire.ts";
-import { mayBeOfJob } from "../commands/job-rows.ts";
+import { mayBeOfJob } from "../../domains/jobs/state/job-rows.ts";
 import { findRequest } from "./joined-results.ts";
 import { decodeResult } from "../commands/result-codec.ts";
 import { executeOnce, onceResultBytesMax } from "./once.ts";

@@ -6,7 +6,7 @@
 import type { CommandResult } from "../commands/command.ts";
 import type { StreamOperation } from "../../domains/streams/state/stream.ts";
 import { indexRules, type IndexRules } from "../../domains/indexes/state/strict-indexes.ts";
-import { jobRules, type JobRules } from "../jobs/job-rules.ts";
+import { jobRules, type JobRules } from "../../domains/jobs/state/job-rules.ts";
 import type { RowReader } from "../rows/rows.ts";
 import { runSeriesCommand } from "../../domains/series/state/series.ts";
 import { outlivesDeadline } from "./expire.ts";

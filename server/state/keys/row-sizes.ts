@@ -4,7 +4,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { jobOfKey } from "../commands/job-rows.ts";
+import { jobOfKey } from "../../domains/jobs/state/job-rows.ts";
 import { areEqualBytes, type Row } from "../commands/row.ts";
 import { leaseOfKey, queueOfPlace } from "../rows/hidden-rows.ts";
 
@@ -23,7 +23,7 @@ export function rowSize(row: Pick<Row, "key" | "value" | "contentType">): number
   );
 }
 
-// ------------------------------------------------------------------ jobs: `commands/job-rows.ts`
+// ------------------------------------------------------------------ jobs: `server/domains/jobs/state/job-rows.ts`
 
 /** The fields that change when a job is taken or given back. */
 const triesForm = /^\{"attempt":\d{1,16}/;

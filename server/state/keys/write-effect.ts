@@ -10,10 +10,10 @@ import type { Index } from "../../raft/entry.ts";
 import { decodeCommand } from "../commands/command-codec.ts";
 import type { CommandResult, OnceCommand, PlainCommand } from "../commands/command.ts";
 import { denoPrefix } from "../../domains/deno/state/deno-write.ts";
-import { JobOverlay } from "../jobs/job-overlay.ts";
-import { isRefill } from "../jobs/job-record.ts";
-import { JobView, stateRowOf } from "../jobs/job-view.ts";
-import { dueKey, jobValueKey } from "../commands/job-rows.ts";
+import { JobOverlay } from "../../domains/jobs/state/job-overlay.ts";
+import { isRefill } from "../../domains/jobs/state/job-record.ts";
+import { JobView, stateRowOf } from "../../domains/jobs/state/job-view.ts";
+import { dueKey, jobValueKey } from "../../domains/jobs/state/job-rows.ts";
 import { encodeResult } from "../commands/result-codec.ts";
 import type { Row } from "../commands/row.ts";
 import {
@@ -22,8 +22,8 @@ import {
   type TransactionOperation,
 } from "../commands/transaction.ts";
 import { executePlain } from "./execute.ts";
-import { addsSoleOccurrence } from "../jobs/dormant-schedules.ts";
-import { isGateKey } from "../jobs/job-gate.ts";
+import { addsSoleOccurrence } from "../../domains/jobs/state/dormant-schedules.ts";
+import { isGateKey } from "../../domains/jobs/state/job-gate.ts";
 import { findRequest } from "./joined-results.ts";
 import type { Rules } from "./newest-rules.ts";
 import type { StateMachine } from "../port/port.ts";

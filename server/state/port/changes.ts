@@ -4,8 +4,8 @@ import type { Index } from "../../raft/entry.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import type { BeforeChange, NewRow, Rows, ScanOptions, MachineRows } from "../rows/rows.ts";
-import type { JobEnd } from "../rows/job-ends.ts";
-import type { QueueNews } from "../rows/queue-news.ts";
+import type { JobEnd } from "../../domains/jobs/state/job-ends.ts";
+import type { QueueNews } from "../../domains/jobs/state/queue-news.ts";
 
 /** `expire`: the row was deleted because its deadline, or that of its lease, had passed. */
 export type ChangeType = "put" | "delete" | "expire";

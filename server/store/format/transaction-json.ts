@@ -19,7 +19,7 @@ import {
   type TtlWord,
 } from "./deadline.ts";
 import { endReading, Fields, reading } from "./json-fields.ts";
-import { dueKey, partsOfToken } from "../../state/commands/job-rows.ts";
+import { dueKey, partsOfToken } from "../../domains/jobs/state/job-rows.ts";
 import { readStreamJson, streamResultJson } from "../../domains/streams/store/stream-json.ts";
 import { readListCondition } from "./list-condition.ts";
 import { listedKeysMax } from "../../state/commands/list-state.ts";

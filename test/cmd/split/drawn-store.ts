@@ -15,7 +15,7 @@ import {
   jobToken,
   logLane,
   scheduleLane,
-} from "../../../server/state/commands/job-rows.ts";
+} from "../../../server/domains/jobs/state/job-rows.ts";
 import { encodeSeriesCommand } from "../../../server/domains/series/state/series-codec.ts";
 import { streamOperation } from "../../../server/domains/streams/state/stream.ts";
 import { prefixRange } from "../../../server/state/commands/key-range.ts";
@@ -23,9 +23,9 @@ import {
   transactionOf,
   type TransactionOperation,
 } from "../../../server/state/commands/transaction.ts";
-import { concurrencyKey, limitKey } from "../../../server/state/jobs/job-gate.ts";
-import { laneOfJobGroup } from "../../../server/state/jobs/job-groups.ts";
-import { lineOf } from "../../../server/state/jobs/step-pages.ts";
+import { concurrencyKey, limitKey } from "../../../server/domains/jobs/state/job-gate.ts";
+import { laneOfJobGroup } from "../../../server/domains/jobs/state/job-groups.ts";
+import { lineOf } from "../../../server/domains/jobs/state/step-pages.ts";
 import { partKey } from "../../../server/state/keys/joined-results.ts";
 import { leaseOfKey } from "../../../server/state/rows/hidden-rows.ts";
 import { archiveElections } from "../../../server/store/archive.ts";

@@ -19,8 +19,8 @@ import type { SeriesNamesResult } from "../../../server/domains/series/state/ser
 import { indexListIn } from "../../../server/domains/indexes/state/index-list.ts";
 import { entriesPrefix, textOf } from "../../../server/domains/indexes/state/index-rows.ts";
 import { dueSlices } from "../../../server/domains/indexes/state/slices.ts";
-import { recordKeyOf } from "../../../server/state/jobs/job-record.ts";
-import { leasesPrefix } from "../../../server/state/jobs/taken-jobs.ts";
+import { recordKeyOf } from "../../../server/domains/jobs/state/job-record.ts";
+import { leasesPrefix } from "../../../server/domains/jobs/state/taken-jobs.ts";
 import {
   isHidden,
   leaseKey,

@@ -2,7 +2,7 @@
 
 import { CommittedChanges, type CommittedChange } from "../../../lab/state/changes.ts";
 import { areEqualBytes, type Row } from "../../../server/state/commands/row.ts";
-import { jobInRow, keysOfJob } from "../../server/state/key-form.ts";
+import { jobInRow, keysOfJob } from "../../server/domains/jobs/state/key-form.ts";
 
 export class JobHistory extends CommittedChanges {
   /** Call it for each entry, in their order. */

@@ -43,7 +43,7 @@ import { SeededRandom } from "../../../lab/world/random.ts";
 import { SimTime } from "../../../lab/world/time.ts";
 import { claim, Coverage, Trace } from "../../../lab/world/trace.ts";
 import { baseline } from "../../../server/state/features/known-features.ts";
-import { migrationKey, sliceLimits } from "../../../server/state/jobs/job-migration.ts";
+import { migrationKey, sliceLimits } from "../../../server/domains/jobs/state/job-migration.ts";
 import { clientAims, migratingAims, type ClientAim } from "./aims.ts";
 import { SimConnections } from "./connections.ts";
 import { ClientFaults, clientFaults, nodeFaults, type ClientFault } from "./faults.ts";

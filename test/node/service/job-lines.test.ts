@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { recordKey, type CallPlan } from "../../../client/objects/call-rows.ts";
 import { JobLines } from "../../../node/service/runner/job-lines.ts";
-import { story } from "../../lab/job-scene.ts";
+import { story } from "../../server/domains/jobs/lab/job-scene.ts";
 
 const placeOf = (at: number) =>
   ({ kind: "order", id: "7", type: "outgoing", name: String(at).padStart(32, "0") }) as const;

@@ -8,7 +8,7 @@ import { object, serve } from "../../../node/service/service.ts";
 import { detailsReply } from "../../../server/domains/keyspaces/keyspace-text.ts";
 import { must } from "../../../server/base/assert.ts";
 import type { KeyspaceDetails } from "../../../server/store/keyspaces.ts";
-import { jobToken, rowsOfJob } from "../../../server/state/commands/job-rows.ts";
+import { jobToken, rowsOfJob } from "../../../server/domains/jobs/state/job-rows.ts";
 import { scenario, type Scope } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { startMembers } from "../embedded-nodes.ts";

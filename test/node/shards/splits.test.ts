@@ -16,7 +16,7 @@ import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { refusalOf } from "./backup-scene.ts";
 import { settleMs } from "./keyspace-nodes.ts";
-import { fillSteps } from "./sample-steps.ts";
+import { fillSteps } from "../../server/domains/jobs/node/shards/sample-steps.ts";
 import { splitScene } from "./split-scene.ts";
 
 const keys = Array.from({ length: 20 }, (_, at) => `cart/${at}`);

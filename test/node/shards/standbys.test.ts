@@ -11,7 +11,7 @@ import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { endpointOf, groupsIn, restoreAt } from "./backup-scene.ts";
 import { keyspaceNodes, settleMs } from "./keyspace-nodes.ts";
-import { fillSampleQueue } from "./sample-queue.ts";
+import { fillSampleQueue } from "../../server/domains/jobs/node/shards/sample-queue.ts";
 import { fillSampleStreams } from "../../server/domains/streams/node/shards/sample-streams.ts";
 import { areCurrent, standbyOf } from "./standby-scene.ts";
 

@@ -2,7 +2,7 @@
 
 import { json, type Client, type ResumableJob } from "../../../client/client.ts";
 import type { Lab } from "../../../lab/simulate.ts";
-import { startWorker } from "../../lab/job-scene.ts";
+import { startWorker } from "../../server/domains/jobs/lab/job-scene.ts";
 
 /** A `Lab`, or the same for real nodes. */
 export type Surroundings = Pick<Lab, "kv" | "now" | "random" | "sleep">;

@@ -20,8 +20,8 @@ import {
 import { fingerprintBytes } from "../../../server/state/commands/command.ts";
 import { encodeIndexCommand } from "../../../server/domains/indexes/state/field-index.ts";
 import { featuresOfRelease, heldReleases } from "../../../server/state/features/known-features.ts";
-import { DrawnCommands } from "../../server/state/drawn-job-commands.ts";
-import { inKeyForm } from "../../server/state/key-form.ts";
+import { DrawnCommands } from "../../server/domains/jobs/state/drawn-job-commands.ts";
+import { inKeyForm } from "../../server/domains/jobs/state/key-form.ts";
 import { TestMachine } from "../../server/test-machine.ts";
 import { DrawnTransactions } from "./drawn-transactions.ts";
 import { busyProgram } from "./busy-program.ts";

@@ -3,7 +3,7 @@
 import type { Index } from "../../../raft/entry.ts";
 import { unreachable } from "../../../base/assert.ts";
 import { storedDate } from "../../../state/commands/dates.ts";
-import { jobToken, rowsOfJob } from "../../../state/commands/job-rows.ts";
+import { jobToken, rowsOfJob } from "../../jobs/state/job-rows.ts";
 import {
   denoPrefix,
   denoQueue,

@@ -6,7 +6,7 @@ import {
   overlappingIndexesMax,
   type FieldIndexDefinition,
 } from "./field-index.ts";
-import { isOwnKeyOfQueue } from "../../../state/commands/job-rows.ts";
+import { isOwnKeyOfQueue } from "../../jobs/state/job-rows.ts";
 import type { Row } from "../../../state/commands/row.ts";
 import { isHidden } from "../../../state/rows/hidden-rows.ts";
 import type { RowReader } from "../../../state/rows/rows.ts";

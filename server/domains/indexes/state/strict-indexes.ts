@@ -15,7 +15,7 @@
  * - An overdue key holds nothing, because the `expire` before a write names its claims (`server/replica/loop/named-expiry.ts`).
  * - During its build, the index has only the keys that the build has passed. So an old duplicate blocks the build, and no write.
  * - No rejection stops a queue. The index omits the rows of queues (`covers`), and a job is a hidden record. If a failed job
- *   cannot have its `keysIfFailed`, it moves to the queue of failed jobs (`server/state/jobs/job-moves.ts`).
+ *   cannot have its `keysIfFailed`, it moves to the queue of failed jobs (`server/domains/jobs/state/job-moves.ts`).
  */
 
 import { pendingMsIn } from "../../../../client/wire/pending-result.ts";
@@ -30,10 +30,10 @@ import {
   jobOfKey,
   jobValueKey,
   mayBeJobState,
-} from "../../../state/commands/job-rows.ts";
+} from "../../jobs/state/job-rows.ts";
 import { compareKeys, prefixRange } from "../../../state/commands/key-range.ts";
 import type { IndexViolation, Rejection } from "../../../state/commands/rejection.ts";
-import { isJobState } from "../../../state/jobs/job-migration.ts";
+import { isJobState } from "../../jobs/state/job-migration.ts";
 import type { RowReader, ValueChanges, ValueChecks } from "../../../state/rows/rows.ts";
 import {
   elementsOf,
@@ -248,7 +248,7 @@ class StrictIndexes implements ValueChecks {
   }
 }
 
-/** A value that is written together with the state of its job becomes part of a record (`server/state/jobs/job-keys.ts`). */
+/** A value that is written together with the state of its job becomes part of a record (`server/domains/jobs/state/job-keys.ts`). */
 function jobValueKeysIn(changes: ValueChanges): string[] {
   const keys: string[] = [];
   for (const [key, row] of changes) {

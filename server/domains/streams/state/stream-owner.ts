@@ -1,5 +1,5 @@
 /**
- * The owner of a job's output (`server/state/jobs/job-outputs.ts`) is `job:QUEUE/ID/STEP`, with each part percent-encoded. STEP is empty until a
+ * The owner of a job's output (`server/domains/jobs/state/job-outputs.ts`) is `job:QUEUE/ID/STEP`, with each part percent-encoded. STEP is empty until a
  * step has the stream. ID is the id that the program has chosen, so a later job with that id is the same owner.
  */
 

@@ -49,7 +49,7 @@ const headEnd = "head";
 export const streamPrefix = (name: string): string => `${streamRowsPrefix}${name}\0`;
 export const headKey = (name: string): string => streamPrefix(name) + headEnd;
 
-/** The row with which a retry opens an output again (`server/state/jobs/retried-outputs.ts`). */
+/** The row with which a retry opens an output again (`server/domains/jobs/state/retried-outputs.ts`). */
 export const outputTermsKey = (name: string): string => `\0stream-output/${name}`;
 
 /** The name of the stream that a row or a `streamPrefix` belongs to. Null for all other keys. */

@@ -14,7 +14,7 @@ import {
   wallLane,
   type JobClocks,
   type TokenParts,
-} from "../../commands/job-rows.ts";
+} from "../../../domains/jobs/state/job-rows.ts";
 import { prefixRange, type KeyRange } from "../../commands/key-range.ts";
 import { valueBytesMax, type Row } from "../../commands/row.ts";
 import { ScanEffort, type RowReader } from "../../rows/rows.ts";

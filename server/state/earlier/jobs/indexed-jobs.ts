@@ -1,5 +1,5 @@
 /**
- * The rows of an entry whose jobs are keys. They keep a hint for the state of each job (`../../jobs/job-record.ts`), whichever
+ * The rows of an entry whose jobs are keys. They keep a hint for the state of each job (`server/domains/jobs/state/job-record.ts`), whichever
  * command has written that state, and tell the observers.
  */
 
@@ -11,17 +11,21 @@ import {
   jobOfKey,
   ordinalMax,
   type TokenParts,
-} from "../../commands/job-rows.ts";
+} from "../../../domains/jobs/state/job-rows.ts";
 import type { Row, RowRevisions } from "../../commands/row.ts";
 import type { DueJob } from "./due-jobs.ts";
-import { DormantSchedules } from "../../jobs/dormant-schedules.ts";
+import { DormantSchedules } from "../../../domains/jobs/state/dormant-schedules.ts";
 import { JobGroups } from "./job-groups.ts";
 import type { KeyedRules } from "./keyed-rules.ts";
-import { recordKeyOf, tokenInRecord, type QueuedJob } from "../../jobs/job-record.ts";
-import { StepUpkeep } from "../../jobs/step-upkeep.ts";
+import {
+  recordKeyOf,
+  tokenInRecord,
+  type QueuedJob,
+} from "../../../domains/jobs/state/job-record.ts";
+import { StepUpkeep } from "../../../domains/jobs/state/step-upkeep.ts";
 import type { NewRow, Rows } from "../../rows/rows.ts";
 import { RowsLayer } from "../../rows/rows-layer.ts";
-import { TakenJobs } from "../../jobs/taken-jobs.ts";
+import { TakenJobs } from "../../../domains/jobs/state/taken-jobs.ts";
 
 /** A token is ASCII, and a call of the runtime costs more than this loop. */
 function tokenBytes(key: string, start: number): Uint8Array {

@@ -1,4 +1,4 @@
-/** Keeps the groups of jobs that are keys, by the rules of `../../jobs/job-groups.ts`. */
+/** Keeps the groups of jobs that are keys, by the rules of `server/domains/jobs/state/job-groups.ts`. */
 
 import type { Index } from "../../../raft/entry.ts";
 import {
@@ -7,7 +7,7 @@ import {
   partsOfToken,
   tokenOf,
   tokenOfDueKey,
-} from "../../commands/job-rows.ts";
+} from "../../../domains/jobs/state/job-rows.ts";
 import { compareKeys, prefixRange } from "../../commands/key-range.ts";
 import {
   jobGroupBytes,
@@ -15,9 +15,9 @@ import {
   jobGroupKeyOf,
   laneOfState,
   type StoredJobGroup,
-} from "../../jobs/job-groups.ts";
-import type { QueuedJob } from "../../jobs/job-record.ts";
-import { jobStateIn } from "../../jobs/job-state.ts";
+} from "../../../domains/jobs/state/job-groups.ts";
+import type { QueuedJob } from "../../../domains/jobs/state/job-record.ts";
+import { jobStateIn } from "../../../domains/jobs/state/job-state.ts";
 import type { Rows } from "../../rows/rows.ts";
 import type { DueJob } from "./due-jobs.ts";
 import { JobOrdinals } from "./job-ordinals.ts";

@@ -1,5 +1,5 @@
 /**
- * Gives a new job its place in the queue, so that the log decides the order of jobs (`commands/job-rows.ts`).
+ * Gives a new job its place in the queue, so that the log decides the order of jobs (`server/domains/jobs/state/job-rows.ts`).
  *
  * The delay begins at the time of the entry, because the estimates of the nodes differ. Within a millisecond, the job follows
  * the last key. No counter is stored, so the order also holds after jobs that were imported.
@@ -14,11 +14,11 @@ import {
   tokenOfDueKey,
   ordinalMax,
   type TokenParts,
-} from "../../commands/job-rows.ts";
+} from "../../../domains/jobs/state/job-rows.ts";
 import type { KeyRange } from "../../commands/key-range.ts";
 import type { PutJobOperation } from "../../commands/transaction.ts";
 import type { Rows } from "../../rows/rows.ts";
-import type { QueuedJob } from "../../jobs/job-record.ts";
+import type { QueuedJob } from "../../../domains/jobs/state/job-record.ts";
 
 /** Maximum number of keys that the search for the last job looks at. A program may have put other keys among the jobs. */
 const scannedKeysMax = 16;

@@ -5,20 +5,20 @@
 
 import type { Index } from "../../../raft/entry.ts";
 import { rejected } from "../../commands/failed.ts";
-import { dueKey, type JobState, type TokenParts } from "../../commands/job-rows.ts";
-import { tokenAfterRelease } from "../../jobs/job-groups.ts";
-import type { JobScope } from "../../jobs/job-moves.ts";
-import type { JobRules } from "../../jobs/job-rules.ts";
+import { dueKey, type JobState, type TokenParts } from "../../../domains/jobs/state/job-rows.ts";
+import { tokenAfterRelease } from "../../../domains/jobs/state/job-groups.ts";
+import type { JobScope } from "../../../domains/jobs/state/job-moves.ts";
+import type { JobRules } from "../../../domains/jobs/state/job-rules.ts";
 import { JobOrdinals } from "./job-ordinals.ts";
 import type { Rows } from "../../rows/rows.ts";
 import type { DueJobs } from "./due-jobs.ts";
-import type { JobGate } from "../../jobs/job-gate.ts";
+import type { JobGate } from "../../../domains/jobs/state/job-gate.ts";
 import { IndexedJobs, observersOf } from "./indexed-jobs.ts";
-import { untracedStateIn, takenForms } from "../../jobs/job-state.ts";
+import { untracedStateIn, takenForms } from "../../../domains/jobs/state/job-state.ts";
 import { nextJobs } from "./next-jobs.ts";
 import { tokenToAdd } from "./reused-ids.ts";
 import { cancelJob, finishJob, putJob } from "./single-jobs.ts";
-import { removePages } from "../../jobs/step-pages.ts";
+import { removePages } from "../../../domains/jobs/state/step-pages.ts";
 
 export interface KeyedRules {
   /** The rows that keep the index of jobs during one entry. Null if there is no index. */

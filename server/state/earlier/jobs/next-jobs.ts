@@ -1,4 +1,4 @@
-/** Executes the operation `nextJobs` on jobs that are keys. `../../jobs/job-moves.ts` explains it. */
+/** Executes the operation `nextJobs` on jobs that are keys. `server/domains/jobs/state/job-moves.ts` explains it. */
 
 import {
   dueKey,
@@ -8,7 +8,7 @@ import {
   priorityOf,
   scheduleLane,
   tokenOfDueKey,
-} from "../../commands/job-rows.ts";
+} from "../../../domains/jobs/state/job-rows.ts";
 import { valueBytesMax } from "../../commands/row.ts";
 import {
   exchangeJobsMax,
@@ -17,11 +17,11 @@ import {
 } from "../../commands/transaction.ts";
 import { DueJobs, type DueJob } from "./due-jobs.ts";
 import { putState, queued, releaseJobGroups, removeState } from "./indexed-jobs.ts";
-import { JobGate } from "../../jobs/job-gate.ts";
+import { JobGate } from "../../../domains/jobs/state/job-gate.ts";
 import type { JobEntry } from "./keyed-rules.ts";
-import { isSuspect, isUsedUp } from "../../jobs/job-state.ts";
+import { isSuspect, isUsedUp } from "../../../domains/jobs/state/job-state.ts";
 import type { Rows } from "../../rows/rows.ts";
-import { freePlaces, revokeEndedLeases } from "../../jobs/taken-jobs.ts";
+import { freePlaces, revokeEndedLeases } from "../../../domains/jobs/state/taken-jobs.ts";
 
 /** Maximum number of due schedules that one operation reports. */
 const schedulesMax = 16;

@@ -1,10 +1,15 @@
-/** Chooses the id of a job with `idUntil` among jobs that are keys, by the rules of `../../jobs/reused-ids.ts`. */
+/** Chooses the id of a job with `idUntil` among jobs that are keys, by the rules of `server/domains/jobs/state/reused-ids.ts`. */
 
-import { dueKey, jobValueKey, partsOfToken } from "../../commands/job-rows.ts";
+import { dueKey, jobValueKey, partsOfToken } from "../../../domains/jobs/state/job-rows.ts";
 import type { PutJobOperation } from "../../commands/transaction.ts";
-import { recordKeyOf, tokenInRecord } from "../../jobs/job-record.ts";
-import { hasBegun } from "../../jobs/job-state.ts";
-import { firstIdIn, idAfter, isReused, rangesOfStem } from "../../jobs/reused-ids.ts";
+import { recordKeyOf, tokenInRecord } from "../../../domains/jobs/state/job-record.ts";
+import { hasBegun } from "../../../domains/jobs/state/job-state.ts";
+import {
+  firstIdIn,
+  idAfter,
+  isReused,
+  rangesOfStem,
+} from "../../../domains/jobs/state/reused-ids.ts";
 import type { RowReader } from "../../rows/rows.ts";
 import type { KeyedRules } from "./keyed-rules.ts";
 

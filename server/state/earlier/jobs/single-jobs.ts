@@ -1,6 +1,6 @@
 /**
  * Executes the operations `putJob`, `finishJob` and `cancelJob`. An id is taken while its job is in the queue or in the queue of failed jobs,
- * and while the job is remembered after its end (`commands/job-rows.ts`).
+ * and while the job is remembered after its end (`server/domains/jobs/state/job-rows.ts`).
  */
 
 import { must } from "../../../base/assert.ts";
@@ -12,20 +12,20 @@ import {
   jobResultKey,
   jobValueKey,
   partsOfToken,
-} from "../../commands/job-rows.ts";
+} from "../../../domains/jobs/state/job-rows.ts";
 import type {
   CancelJobOperation,
   FinishJobOperation,
   PutJobOperation,
   TransactionOperationResult,
 } from "../../commands/transaction.ts";
-import { tokenAfterRelease } from "../../jobs/job-groups.ts";
+import { tokenAfterRelease } from "../../../domains/jobs/state/job-groups.ts";
 import { queued, removeState } from "./indexed-jobs.ts";
-import { recordKeyOf, tokenInRecord } from "../../jobs/job-record.ts";
+import { recordKeyOf, tokenInRecord } from "../../../domains/jobs/state/job-record.ts";
 import type { JobEntry } from "./keyed-rules.ts";
-import { keptMsOf } from "../../jobs/job-state.ts";
+import { keptMsOf } from "../../../domains/jobs/state/job-state.ts";
 import type { JobOrdinals } from "./job-ordinals.ts";
-import { endWithResult, reportToParent } from "../../jobs/step-records.ts";
+import { endWithResult, reportToParent } from "../../../domains/jobs/state/step-records.ts";
 import type { Rows } from "../../rows/rows.ts";
 
 const json = "application/json";

@@ -11,8 +11,8 @@ import type { Job, Jobs } from "../../../../client/client.ts";
 import { bytesOf, textOf } from "../../../../client/values/bytes.ts";
 import type { CommittedChanges } from "../../../../lab/state/changes.ts";
 import { claim } from "../../../../lab/world/trace.ts";
-import { duePrefix } from "../../../../server/state/commands/job-rows.ts";
-import { jobStateIn } from "../../../../server/state/jobs/job-state.ts";
+import { duePrefix } from "../../../../server/domains/jobs/state/job-rows.ts";
+import { jobStateIn } from "../../../../server/domains/jobs/state/job-state.ts";
 import type { Program, ClientScene } from "../scene.ts";
 
 const queue = "jobs";

@@ -2,7 +2,7 @@
 
 import { systemClock, systemRandom } from "../../../../node/process/system.ts";
 import type { Clock } from "../../../../server/ports.ts";
-import type { JobSurroundings } from "../../../../server/store/job-surroundings.ts";
+import type { JobSurroundings } from "../../../../server/domains/jobs/store/job-surroundings.ts";
 import { client } from "../../asker.ts";
 import { TestStore } from "../../test-store.ts";
 

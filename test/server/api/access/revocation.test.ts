@@ -12,7 +12,7 @@ import { notValid } from "../../../../server/api/access/refusals.ts";
 import { must } from "../../../../server/base/assert.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
 import { DenoDatabases } from "../../../../server/domains/deno/store/databases.ts";
-import { JobQueues } from "../../../../server/domains/jobs/job-queues.ts";
+import { JobQueues } from "../../../../server/domains/jobs/store/job-queues.ts";
 import { ReplicaStore } from "../../../../server/app/replica-store.ts";
 import { watchesOf } from "../../../../server/replica/requests/watching.ts";
 import { nodeId, type NodeId } from "../../../../server/raft/entry.ts";

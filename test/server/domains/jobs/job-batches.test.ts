@@ -4,7 +4,7 @@ import { Buffer } from "node:buffer";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultLimits } from "../../../../server/limits.ts";
-import { dueKey, tokenAt, valueKeyOfJob } from "../../../../server/state/commands/job-rows.ts";
+import { dueKey, tokenAt, valueKeyOfJob } from "../../../../server/domains/jobs/state/job-rows.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
 import { JobScene, testScene, type JobJson } from "./job-scene.ts";
 

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MapRows } from "../../../../lab/state/map-rows.ts";
-import { reservedMs } from "../../../../server/domains/jobs/search-line.ts";
+import { reservedMs } from "../../../../server/domains/jobs/store/search-line.ts";
 import { JobScene, testScene } from "./job-scene.ts";
 
 /** Starts the requests one after the other. Returns the numbers of the requests that have ended, which grows. */

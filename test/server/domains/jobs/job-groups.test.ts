@@ -1,4 +1,4 @@
-/** The routes of jobs with groups. `test/server/state/job-groups.test.ts` checks the rules against a model. */
+/** The routes of jobs with groups. `test/server/domains/jobs/state/job-groups.test.ts` checks the rules against a model. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -4,7 +4,7 @@ import { Buffer } from "node:buffer";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { valueBytesMax } from "../../../../server/state/commands/row.ts";
-import { JobQueues } from "../../../../server/domains/jobs/job-queues.ts";
+import { JobQueues } from "../../../../server/domains/jobs/store/job-queues.ts";
 import { bodyBytesMax } from "../../../../server/app/app.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
 import { TestStore } from "../../test-store.ts";

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { dueKey, jobToken, jobValueKey } from "../../../../server/state/commands/job-rows.ts";
+import { dueKey, jobToken, jobValueKey } from "../../../../server/domains/jobs/state/job-rows.ts";
 import { JobScene, type JobJson } from "./job-scene.ts";
 
 async function takeAndFail(scene: JobScene): Promise<JobJson> {

@@ -1,4 +1,4 @@
-/** The routes of steps with bad input. `test/lab/job-steps.test.ts` has their rules. */
+/** The routes of steps with bad input. `test/server/domains/jobs/lab/job-steps.test.ts` has their rules. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -9,7 +9,7 @@ import {
   rowsOfJob,
   tokenOf,
   ordinalMax,
-} from "../../../../server/state/commands/job-rows.ts";
+} from "../../../../server/domains/jobs/state/job-rows.ts";
 import { JobScene, testScene, type JobJson } from "./job-scene.ts";
 
 const valuesIn = async (scene: JobScene) => (await scene.drain("q")).map((job) => job["value"]);

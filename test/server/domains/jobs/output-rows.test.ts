@@ -1,4 +1,4 @@
-/** The rows of outputs: what the rules of 2.0.0 do with them, and that none is left. `test/lab/output-lives.test.ts` has their rules. */
+/** The rows of outputs: what the rules of 2.0.0 do with them, and that none is left. `test/server/domains/jobs/lab/output-lives.test.ts` has their rules. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";

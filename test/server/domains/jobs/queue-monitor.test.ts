@@ -10,8 +10,8 @@ import {
   QueueMonitor,
   unscrapedMsMax,
   type MonitoredReplica,
-} from "../../../../server/domains/jobs/queue-monitor.ts";
-import { dueKey, jobToken } from "../../../../server/state/commands/job-rows.ts";
+} from "../../../../server/domains/jobs/store/queue-monitor.ts";
+import { dueKey, jobToken } from "../../../../server/domains/jobs/state/job-rows.ts";
 import { TestTime } from "../../../test-time.ts";
 import { JobScene } from "./job-scene.ts";
 

@@ -8,7 +8,7 @@ import type { Command } from "../../../../server/state/commands/command.ts";
 import type { Row } from "../../../../server/state/commands/row.ts";
 import { rulesIn } from "../../../../server/state/rules.ts";
 import { execute } from "../../../../server/state/keys/execute.ts";
-import { jobGroupKeyOf } from "../../../../server/state/jobs/job-groups.ts";
+import { jobGroupKeyOf } from "../../../../server/domains/jobs/state/job-groups.ts";
 import { prefixRange } from "../../../../server/state/commands/key-range.ts";
 import {
   transactionOf,

@@ -9,9 +9,9 @@ import { isDeepStrictEqual } from "node:util";
 import type { Client } from "../../../../../client/client.ts";
 import { textOf } from "../../../../../client/values/bytes.ts";
 import { claim } from "../../../../../lab/world/trace.ts";
-import { migrationKey } from "../../../../../server/state/jobs/job-migration.ts";
-import { inlineBytesMax } from "../../../../../server/state/jobs/job-record.ts";
-import { checkRecords } from "../../../../server/state/record-checks.ts";
+import { migrationKey } from "../../../../../server/domains/jobs/state/job-migration.ts";
+import { inlineBytesMax } from "../../../../../server/domains/jobs/state/job-record.ts";
+import { checkRecords } from "../../../../server/domains/jobs/state/record-checks.ts";
 import type { ClientScene, Program } from "../../scene.ts";
 
 const queue = "backlog/mail";

@@ -7,7 +7,7 @@
 
 import { KvError, type Client, type Job } from "../../../../../client/client.ts";
 import { claim } from "../../../../../lab/world/trace.ts";
-import { idInKeys } from "../../../../../server/state/jobs/reused-ids.ts";
+import { idInKeys } from "../../../../../server/domains/jobs/state/reused-ids.ts";
 import type { ClientScene } from "../../scene.ts";
 import { effectKey, type JobModel } from "./job-model.ts";
 

@@ -7,7 +7,7 @@
 
 import type { Job } from "../../../../../client/client.ts";
 import { claim } from "../../../../../lab/world/trace.ts";
-import { duePrefix } from "../../../../../server/state/commands/job-rows.ts";
+import { duePrefix } from "../../../../../server/domains/jobs/state/job-rows.ts";
 import type { Program } from "../../scene.ts";
 
 const queue = "endings";

@@ -8,7 +8,7 @@
 
 import type { Client } from "../../../../../client/client.ts";
 import { claim } from "../../../../../lab/world/trace.ts";
-import { jobOfKey } from "../../../../../server/state/commands/job-rows.ts";
+import { jobOfKey } from "../../../../../server/domains/jobs/state/job-rows.ts";
 import type { ClientScene, Program } from "../../scene.ts";
 import { CommittingWorkers } from "./committing-workers.ts";
 import { JobModel, type JobLife } from "./job-model.ts";

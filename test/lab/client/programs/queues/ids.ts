@@ -9,7 +9,7 @@
 import type { Jobs } from "../../../../../client/client.ts";
 import { textOf } from "../../../../../client/values/bytes.ts";
 import { claim } from "../../../../../lab/world/trace.ts";
-import { idInKeys } from "../../../../../server/state/jobs/reused-ids.ts";
+import { idInKeys } from "../../../../../server/domains/jobs/state/reused-ids.ts";
 import type { ClientScene, Program } from "../../scene.ts";
 import { CommittingWorkers } from "./committing-workers.ts";
 import { JobModel, type JobLife } from "./job-model.ts";

@@ -17,10 +17,13 @@ import {
   jobValueKey,
   scheduleLane,
   type JobState,
-} from "../../../../../server/state/commands/job-rows.ts";
-import { recordPrefix, tokenInRecord } from "../../../../../server/state/jobs/job-record.ts";
-import { jobStateIn } from "../../../../../server/state/jobs/job-state.ts";
-import { isLeased } from "../../../../../server/state/jobs/taken-jobs.ts";
+} from "../../../../../server/domains/jobs/state/job-rows.ts";
+import {
+  recordPrefix,
+  tokenInRecord,
+} from "../../../../../server/domains/jobs/state/job-record.ts";
+import { jobStateIn } from "../../../../../server/domains/jobs/state/job-state.ts";
+import { isLeased } from "../../../../../server/domains/jobs/state/taken-jobs.ts";
 import type { ClientScene } from "../../scene.ts";
 
 export interface JobLife {

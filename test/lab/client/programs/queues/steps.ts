@@ -11,7 +11,7 @@
 import * as v from "valibot";
 import type { Client, ResumableJob } from "../../../../../client/client.ts";
 import { claim } from "../../../../../lab/world/trace.ts";
-import { pageOfKey } from "../../../../../server/state/jobs/step-pages.ts";
+import { pageOfKey } from "../../../../../server/domains/jobs/state/step-pages.ts";
 import type { ClientScene, Program } from "../../scene.ts";
 
 const [orders, parts] = ["step-orders", "step-parts"];

@@ -10,7 +10,7 @@ import { decodeV8 } from "../../../../../client/v8/reader.ts";
 import { encodeV8 } from "../../../../../client/v8/writer.ts";
 import { until } from "../../../../e2e/wait.ts";
 import type { TestStore } from "../../../test-store.ts";
-import { inKeyForm } from "../../../state/key-form.ts";
+import { inKeyForm } from "../../jobs/state/key-form.ts";
 import { withStore } from "../../../../client/store.ts";
 
 type Database = Awaited<ReturnType<typeof openKv<library.Kv>>>;

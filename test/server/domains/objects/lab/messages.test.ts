@@ -6,7 +6,7 @@ import type { AddOptions } from "../../../../../client/client.ts";
 import { object, Refusal } from "../../../../../client/objects/object.ts";
 import { simulate, type Lab, type Story } from "../../../../../lab/simulate.ts";
 import { must } from "../../../../../server/base/assert.ts";
-import { taken, until } from "../../../../lab/job-scene.ts";
+import { taken, until } from "../../jobs/lab/job-scene.ts";
 
 const invoice = object(
   "invoice",

@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { z } from "zod";
 import { text, type Stream } from "../../../../../client/client.ts";
 import type { Lab } from "../../../../../lab/simulate.ts";
-import { story } from "../../../../lab/job-scene.ts";
+import { story } from "../../jobs/lab/job-scene.ts";
 import { rejection, relayedClient } from "../../../../lab/relayed-client.ts";
 import { restart } from "./stream-scene.ts";
 

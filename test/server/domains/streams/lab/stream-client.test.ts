@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { z } from "zod";
 import { bytes, json, text, type Stream } from "../../../../../client/client.ts";
 import { simulate } from "../../../../../lab/simulate.ts";
-import { startWorker, story, until } from "../../../../lab/job-scene.ts";
+import { startWorker, story, until } from "../../jobs/lab/job-scene.ts";
 import { rejection, relayedClient } from "../../../../lab/relayed-client.ts";
 import { follower, restart, stored } from "./stream-scene.ts";
 

@@ -18,8 +18,8 @@ import {
   type TransactionCommand,
   type TransactionOperation,
 } from "../../../../../server/state/commands/transaction.ts";
-import { dueKey, jobToken, rowsOfJob } from "../../../../../server/state/commands/job-rows.ts";
-import { finishOf, lastMoveOf, moveOf } from "../../../state/key-moves.ts";
+import { dueKey, jobToken, rowsOfJob } from "../../../../../server/domains/jobs/state/job-rows.ts";
+import { finishOf, lastMoveOf, moveOf } from "../../../domains/jobs/state/key-moves.ts";
 import { isActive, knownFeatures } from "../../../../../server/state/features/known-features.ts";
 import type { FileSyncs } from "../../../../../storage/state/checkpoint.ts";
 import type { KeyValueStore } from "../../../../../storage/state/key-value-store.ts";

@@ -1,0 +1,132 @@
+/** Requests that read the jobs of a queue, and take none. */
+
+import * as v from "valibot";
+import { jsonKind } from "../../../api/operations/answer-kinds.ts";
+import { operation } from "../../../api/operations/command.ts";
+import {
+  booleanField,
+  heldAtMost,
+  lengthField,
+  timeParameter,
+} from "../../../api/operations/common-fields.ts";
+import { jobGroupField, jobIdField } from "../store/job-fields.ts";
+import type { HttpOperation } from "../../../api/operations/operation.ts";
+import { documented, namedObject, natural, optionalField } from "../../../store/field.ts";
+import { renderTime } from "../../../store/format/time-text.ts";
+import { clocksOf } from "../store/job-surroundings.ts";
+import { cursorField, nextCursor, ofQueue } from "../store/fields.ts";
+import { infoOf, jobInfo, listedStates } from "../store/job-info.ts";
+import { awaitJobEnd } from "../store/job-lookup.ts";
+import { parentOf } from "../store/job-parent.ts";
+import { factsReply, limitText } from "./job-text.ts";
+import { findNewestJob } from "../store/named-jobs.ts";
+import { accessTo } from "../store/queue-access.ts";
+import { heldUpBy, listJobs, statusOf } from "../store/queue-survey.ts";
+
+export const listedJobsMax = 1_000;
+
+export const stateField = v.picklist(listedStates, `one of ${listedStates.join(", ")}`);
+
+export const getJob = operation({
+  id: "getJob",
+  summary: "Reads a job by its id, or waits for its end",
+  route: "GET /v1/jobs/{queue}/job",
+  path: ofQueue,
+  query: {
+    id: jobIdField,
+    wait: optionalField(
+      heldAtMost(timeParameter),
+      "Maximum time to wait until the job has finished or failed. Default: not at all.",
+    ),
+  },
+  answer: jsonKind(
+    "The job. It is `null` if the id is unknown, or if the job has ended and is not kept.",
+    namedObject("FoundJob", { job: v.nullable(jobInfo) }),
+  ),
+  async run(_, { queue, id, wait = 0 }, call) {
+    const waiting = { waitMs: wait, gone: call.requester.disconnectSignal() };
+    const access = accessTo(queue, call);
+    const found = await awaitJobEnd(access, await findNewestJob(access, id), waiting);
+    if (!found.ok) return found;
+    if (found.job === null) return { ok: true, job: null };
+    const job = infoOf(found.job, id, clocksOf(call.node.jobs));
+    const holdsUp = await heldUpBy(access, found.job);
+    if (typeof holdsUp !== "number") return holdsUp;
+    const parent = await parentOf(access, found.job);
+    return { ok: true, job: { ...job, holdsUp: holdsUp || undefined, parent } };
+  },
+});
+
+export const listJobsOperation = operation({
+  id: "listJobs",
+  summary: "Lists the jobs of a queue that are in one state",
+  description:
+    "The highest priority comes first, and jobs that wait in groups come last. A page may be short or empty although another one follows.",
+  route: "GET /v1/jobs/{queue}/list",
+  path: ofQueue,
+  query: {
+    state: stateField,
+    limit: documented(v.optional(lengthField(listedJobsMax), 100), "Maximum number of jobs."),
+    after: cursorField,
+    group: optionalField(jobGroupField, "Lists only the jobs of this group."),
+    holdsUp: optionalField(booleanField, "With `true`, lists only the jobs that have `holdsUp`."),
+  },
+  answer: jsonKind(
+    "One page.",
+    namedObject("ListedJobs", { jobs: v.array(jobInfo), next: nextCursor }),
+  ),
+  run: (_, { queue, ...page }, call) => listJobs(accessTo(queue, call), page),
+});
+
+export const queueStatus = operation({
+  id: "queueStatus",
+  summary: "Counts the jobs of a queue by state, and shows its pause and its rate limit",
+  route: "GET /v1/jobs/{queue}/status",
+  path: ofQueue,
+  answer: jsonKind(
+    "The status.",
+    namedObject("QueueStatus", {
+      queue: v.string(),
+      due: natural,
+      delayed: natural,
+      taken: natural,
+      failed: natural,
+      oldestDueMs: documented(
+        natural,
+        "The time for which the oldest due job or schedule has been due.",
+      ),
+      paused: v.boolean(),
+      limit: v.nullable(v.object({ max: natural, perMs: natural })),
+      concurrency: optionalField(natural, "Maximum number of taken jobs, if the queue has one."),
+      waitingInGroups: optionalField(
+        natural,
+        "The part of `due` that waits for earlier jobs of a group. Missing if it is 0.",
+      ),
+    }),
+  ),
+  run: async (_, { queue }, call) => ({ ...(await statusOf(accessTo(queue, call))), queue }),
+  command: {
+    name: "job status",
+    help: "Count the jobs by state, and show the pause and the rate limit",
+    reply(status) {
+      const { due, delayed, taken, failed, oldestDueMs, paused, limit } = status;
+      const facts = {
+        due: String(due),
+        "in groups":
+          status.waitingInGroups === undefined
+            ? ""
+            : `${status.waitingInGroups} of the due jobs wait for earlier jobs`,
+        delayed: String(delayed),
+        taken: String(taken),
+        failed: String(failed),
+        oldest: oldestDueMs === 0 ? "" : `due for ${renderTime(oldestDueMs)}`,
+        paused: paused ? "yes" : "no",
+        limit: limit === null ? "none" : limitText(limit),
+        "at once": status.concurrency === undefined ? "" : `at most ${status.concurrency}`,
+      };
+      return factsReply(facts, status);
+    },
+  },
+});
+
+export const lookupOperations: readonly HttpOperation[] = [getJob, listJobsOperation, queueStatus];

@@ -1,0 +1,119 @@
+/** Collects the changes of jobs in a transaction that may fail, or in the trial of a write, as `Overlay` does for rows. */
+
+import { must } from "../../../base/assert.ts";
+import { dueKey, jobValueKey } from "./job-rows.ts";
+import type { Row } from "../../../state/commands/row.ts";
+import type { TokenRange } from "./job-order.ts";
+import { isRefill, recordKeyOf, refilledJob, type Job, type QueuedJob } from "./job-record.ts";
+import type { Jobs } from "./job-table.ts";
+import { stemStart } from "./reused-ids.ts";
+import type { JobReader } from "./stored-jobs.ts";
+
+export type JobChange = readonly [before: Job | null, after: Job | null];
+
+export class JobOverlay implements Jobs {
+  readonly changes: JobChange[] = [];
+  readonly #base: JobReader;
+  /** By the key of the record. Null if the job was removed. */
+  readonly #jobs = new Map<string, Job | null>();
+  /** The changed rows of the transaction. Null if the row was deleted. */
+  readonly #rows: ReadonlyMap<string, Row | null>;
+  #hasStem = false;
+
+  constructor(base: JobReader, rows: ReadonlyMap<string, Row | null> = new Map()) {
+    this.#base = base;
+    this.#rows = rows;
+  }
+
+  /** An earlier operation may have deleted the job through a key, for example with a range. */
+  #unlessDeleted(job: Job | null): Job | null {
+    if (job === null || this.#rows.size === 0) return job;
+    const keys = [dueKey(job.queue, job.token), jobValueKey(job.queue, job.id)];
+    return keys.some((key) => this.#rows.get(key) === null) ? null : job;
+  }
+
+  find(queue: string, id: string): Job | null {
+    const changed = this.#jobs.get(recordKeyOf(queue, id));
+    return changed === undefined ? this.#unlessDeleted(this.#base.find(queue, id)) : changed;
+  }
+
+  withToken(queue: string, token: string): Job | null {
+    const changed = this.#jobs.get(recordKeyOf(queue, token.slice(token.indexOf("-") + 1)));
+    if (changed === undefined) return this.#unlessDeleted(this.#base.withToken(queue, token));
+    return changed?.token === token ? changed : null;
+  }
+
+  has(queue: string, id: string): boolean {
+    const changed = this.#jobs.get(recordKeyOf(queue, id));
+    if (changed !== undefined) return changed !== null;
+    if (this.#rows.get(jobValueKey(queue, id)) === null || !this.#base.has(queue, id)) return false;
+    const job = this.#base.find(queue, id);
+    return this.#unlessDeleted(job) === job;
+  }
+
+  /** Returns all matching ids that this overlay has added or moved, but only the first matching id of the unchanged jobs. */
+  idsWith(queue: string, prefix: string): string[] {
+    const start = recordKeyOf(queue, prefix);
+    const ids = [...this.#jobs].flatMap(([key, job]) =>
+      job && key.startsWith(start) ? job.id : [],
+    );
+    for (const id of this.#base.idsWith(queue, prefix))
+      if (!this.#jobs.has(recordKeyOf(queue, id)) && this.has(queue, id))
+        return [...ids, id].sort();
+    return ids.sort();
+  }
+
+  mayHaveStems(queue: string): boolean {
+    return this.#hasStem || this.#base.mayHaveStems(queue);
+  }
+
+  /** It lacks the jobs that were added or moved here. Only the trial of a take asks. */
+  first(queue: string, range: TokenRange, count: number): string[] {
+    return this.#base.first(queue, range, count);
+  }
+
+  valueOf(job: Job): Uint8Array {
+    return this.#base.valueOf(job);
+  }
+
+  mayHaveSettings(): boolean {
+    return true;
+  }
+
+  nextOrdinal(job: Omit<QueuedJob, "ordinal">): number {
+    return this.#base.nextOrdinal(job);
+  }
+
+  change(before: Job | null, after: Job | null): void {
+    const { queue, id } = must(before ?? after, "a change has a job");
+    this.#jobs.set(recordKeyOf(queue, id), after);
+    this.#hasStem ||= id.startsWith(stemStart);
+    this.changes.push([before, after]);
+  }
+
+  get removed(): Job[] {
+    return this.changes.flatMap(([before, after]) => (after === null && before) || []);
+  }
+
+  releaseJobGroups(): readonly string[] {
+    return [];
+  }
+
+  migrate(): void {}
+
+  overlay(changes: ReadonlyMap<string, Row | null>): JobOverlay {
+    return new JobOverlay(this, changes);
+  }
+
+  /** Call it after the rows of the transaction are applied, because they may have changed the same jobs through their keys. */
+  applyChanges(jobs: Jobs): void {
+    for (const [before, after] of this.changes) {
+      const { queue, id, token } = must(before ?? after, "a change has a job");
+      const stored = jobs.find(queue, id) ?? (before && jobs.withToken(queue, token));
+      if (after?.value && isRefill(before, after)) {
+        const content = { value: after.value, contentType: after.contentType };
+        if (stored !== null) jobs.change(stored, refilledJob(stored, content, after.revision));
+      } else if (stored !== null || after !== null) jobs.change(stored, after);
+    }
+  }
+}

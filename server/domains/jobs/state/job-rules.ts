@@ -1,0 +1,59 @@
+/** The members of `Rules` that concern jobs (`server/state/keys/newest-rules.ts`). */
+
+import type { Index } from "../../../raft/entry.ts";
+import type { JobOperation } from "../../../state/commands/transaction.ts";
+import type { Rows } from "../../../state/rows/rows.ts";
+import {
+  DebouncedJobs,
+  defer,
+  dropEarlierProgress,
+  isOutdated,
+  type DebounceUpkeep,
+} from "./debounced-jobs.ts";
+import { JobKeys, type JobEntry } from "./job-keys.ts";
+import { jobWithToken, runJobOperation, type JobScope } from "./job-moves.ts";
+import { jobOfOtherForm } from "./reused-ids.ts";
+
+/** The rows of an entry that may change jobs. Call `finish` after the last change. */
+export interface JobLayer extends Rows {
+  finish(revision: Index): void;
+}
+
+export interface JobRules {
+  /** Null if jobs are plain keys. */
+  readonly layerOf: (rows: Rows, entry: JobEntry) => JobLayer | null;
+  readonly run: (scope: JobScope, operation: JobOperation) => ReturnType<typeof runJobOperation>;
+  readonly hasToken: (rows: Rows, queue: string, token: string) => boolean;
+  /** A transaction finishes jobs before it adds others, so that a job can pass its id to its successor. */
+  readonly finishesFirst: boolean;
+  /** A job is a record. */
+  readonly hasRecords: boolean;
+}
+
+/** The rules for records that a feature has changed. */
+export interface RecordRules {
+  readonly defer: typeof defer;
+  readonly isOutdated: typeof isOutdated;
+  readonly jobOfOtherForm: typeof jobOfOtherForm;
+  readonly dropEarlierProgress: typeof dropEarlierProgress;
+  readonly debounceUpkeep: () => DebounceUpkeep;
+  /** A failed job keeps the list of its outputs, and a retry opens them again. */
+  readonly reopensOutputs: boolean;
+}
+
+export const jobRulesOfRecords = (rules: RecordRules): JobRules => ({
+  layerOf: (rows, entry) => new JobKeys(rows, entry, rules),
+  run: (scope, operation) => runJobOperation(scope, operation, rules),
+  hasToken: (rows, queue, token) => jobWithToken(rows, queue, token) !== null,
+  finishesFirst: true,
+  hasRecords: true,
+});
+
+export const jobRules: JobRules = jobRulesOfRecords({
+  defer,
+  isOutdated,
+  jobOfOtherForm,
+  dropEarlierProgress,
+  debounceUpkeep: () => new DebouncedJobs(),
+  reopensOutputs: true,
+});

@@ -1,0 +1,195 @@
+/**
+ * # Jobs in the state machine
+ *
+ * A job is one record (`job-record.ts`), and has a token in the order of its queue (`job-order.ts`). Both are hidden rows, so
+ * hashes, snapshots, backups and standbys have them without knowing them. They are in no watch, and in the history only during an export
+ * (`job-history.ts`).
+ *
+ *     putJob, nextJobs, finishJob, … ──► job-moves.ts ──┐
+ *                                                       ├─► JobTable.change ─► record, order, group, observers
+ *     put and delete of a job's keys ──► job-keys.ts ───┘
+ *
+ *   1. Every change of a job passes `change`. In a transaction that may fail, it waits in `job-overlay.ts`.
+ *   2. The *observers* note what follows from it: `job-groups.ts`, `taken-jobs.ts`, `dormant-schedules.ts` and `step-upkeep.ts`.
+ *   3. At the end of the entry, they make their own changes, the order is written once, and waiting requests get the `QueueNews`.
+ *
+ * Results, kept ids, the pages of steps and the settings of a queue are ordinary keys (`job-rows.ts`).
+ */
+
+import type { Index } from "../../../raft/entry.ts";
+import {
+  dueKey,
+  duePrefix,
+  isInJobGroupLane,
+  isWallLane,
+  jobOfKey,
+  jobValueKey,
+  leaseLane,
+  tokenOf,
+} from "./job-rows.ts";
+import { noBytes, type Row } from "../../../state/commands/row.ts";
+import type { QueueNews } from "./queue-news.ts";
+import type { JobsOfRows, Rows } from "../../../state/rows/rows.ts";
+import { JobGroups, laneOfState } from "./job-groups.ts";
+import { isJobState, migrationKey, migrationRow, nextSlice, sliceLimits } from "./job-migration.ts";
+import { JobOverlay } from "./job-overlay.ts";
+import {
+  encodeRecord,
+  inlineBytesMax,
+  isRefill,
+  largeValueKeyOf,
+  movedJob,
+  newJob,
+  type Job,
+} from "./job-record.ts";
+import { stemStart } from "./reused-ids.ts";
+import { StoredJobs, type JobReader } from "./stored-jobs.ts";
+
+export interface Jobs extends JobReader, JobsOfRows {
+  /** Adds, moves or removes a job. `before` is the job as it is stored. */
+  change(before: Job | null, after: Job | null): void;
+  /** Makes the next jobs of groups due before the end of the entry, and returns their tokens. */
+  releaseJobGroups(): readonly string[];
+  /** The jobs that the running transaction has removed. Only one with several operations knows them. */
+  readonly removed: readonly Job[];
+  /** Executes a slice of the migration. */
+  migrate(): void;
+}
+
+export interface JobObserver {
+  /** Call it before the change. */
+  change(before: Job | null, after: Job | null): void;
+  /** Call it in place of `change` for a job that only gets another value. */
+  refill(job: Job): void;
+}
+
+export interface JobTableOptions {
+  /** They report each change to watchers and to the history. */
+  readonly rows: Rows;
+  readonly unwatched: Rows;
+  readonly revision: Index;
+  readonly observer: JobObserver;
+}
+
+/** A row with this prefix and the `duePrefix` of a queue exists while the queue has records. So a range of keys leads to its queues. */
+export const queueListPrefix = "\0jobs/";
+
+export const queueListKey = (queue: string): string => queueListPrefix + duePrefix(queue);
+
+interface ChangedQueue extends QueueNews {
+  readonly wasEmpty: boolean;
+}
+
+/** The jobs during one entry. Call `finish` after the last change. */
+export class JobTable extends StoredJobs implements Jobs {
+  readonly removed: readonly Job[] = [];
+  readonly #options: JobTableOptions;
+  readonly #jobGroups: JobGroups;
+  readonly #queues = new Map<string, ChangedQueue>();
+
+  constructor(options: JobTableOptions) {
+    super(options.unwatched);
+    this.#options = options;
+    this.#jobGroups = new JobGroups(this, options.unwatched, options.revision);
+  }
+
+  change(before: Job | null, after: Job | null): void {
+    if (isRefill(before, after)) {
+      this.#options.observer.refill(after as Job);
+      return this.#store(before, after);
+    }
+    this.#options.observer.change(before, after);
+    if (before !== null) this.#jobGroups.afterRemoval(before);
+    if (after !== null) this.#jobGroups.afterPut(after);
+    this.#store(before, after);
+  }
+
+  #store(before: Job | null, after: Job | null): void {
+    const { rows, unwatched, revision } = this.#options;
+    const { key, queue, id } = (before ?? after) as Job;
+    const [order, news] = [this.orderOf(queue), this.#newsOf(queue)];
+    if (before?.isKeys === true) {
+      rows.remove(dueKey(queue, before.token));
+      rows.remove(jobValueKey(queue, id));
+    } else if (before !== null) {
+      order.delete(before.token);
+      if (before.state.isTaken === true) order.delete(leaseLane + before.token);
+      if (before.valueBytes > inlineBytesMax && after?.value !== null)
+        unwatched.remove(largeValueKeyOf(queue, id));
+    }
+    news.hasMoved ||= before !== null;
+    if (after === null) {
+      news.left.push(id);
+      return void unwatched.remove(key);
+    }
+    const { token, lane, dueMs, value, contentType } = after;
+    if (id.startsWith(stemStart)) this.stems.set(queue, true);
+    order.add(token);
+    if (after.state.isTaken === true) order.add(leaseLane + token);
+    unwatched.put({ key, value: encodeRecord(after), contentType }, revision);
+    if (value !== null && value.length > inlineBytesMax)
+      unwatched.put({ key: largeValueKeyOf(queue, id), value, contentType: null }, revision);
+    if (isWallLane(lane)) news.wallMs = Math.min(news.wallMs, dueMs);
+    else if (!isInJobGroupLane(lane)) news.logMs = Math.min(news.logMs, dueMs);
+  }
+
+  #newsOf(queue: string): ChangedQueue {
+    let news = this.#queues.get(queue);
+    if (news !== undefined) return news;
+    const wasEmpty = this.orderOf(queue).isEmpty;
+    news = { queue, logMs: Infinity, wallMs: Infinity, hasMoved: false, left: [], wasEmpty };
+    this.#queues.set(queue, news);
+    return news;
+  }
+
+  overlay(changes: ReadonlyMap<string, Row | null>): JobOverlay {
+    return new JobOverlay(this, changes);
+  }
+
+  releaseJobGroups(): readonly string[] {
+    return this.#jobGroups.release();
+  }
+
+  migrate(jobsMax: number = sliceLimits.jobs): void {
+    const { unwatched, revision } = this.#options;
+    const { keys, next } = nextSlice(unwatched, jobsMax);
+    let [at, bytes] = [0, 0];
+    for (; at < keys.length && bytes < sliceLimits.valueBytes; at++)
+      bytes += this.#migrateKey(keys[at] as string);
+    unwatched.put(migrationRow(keys[at] ?? next), revision);
+  }
+
+  /** Returns the bytes that it has read. */
+  #migrateKey(key: string): number {
+    const { rows, unwatched, revision } = this.#options;
+    const [place, state] = [jobOfKey(key), unwatched.get(key)];
+    if (place === null || state === null) return 0;
+    const token = tokenOf(place);
+    const job = this.withToken(place.queue, token);
+    // The job stays where it is, so no observer learns of it.
+    if (job?.isKeys === true) this.#store(job, movedJob(job, job, revision));
+    else if (isJobState(state.value) && laneOfState(state.value) !== null) {
+      // A program has deleted the value. No take removes this state any more, so it would hold up its group for ever.
+      const content = { value: noBytes, contentType: null };
+      this.#jobGroups.afterRemoval(
+        newJob(place, { token, stateBytes: state.value }, content, { revision }),
+      );
+      rows.remove(key);
+    }
+    return state.value.length + (job?.valueBytes ?? 0);
+  }
+
+  finish(): void {
+    const { rows, unwatched, revision } = this.#options;
+    this.#jobGroups.finish();
+    if (this.#queues.size > 0 && unwatched.revisions(migrationKey) === null) this.migrate(0);
+    for (const [queue, news] of this.#queues) {
+      const order = this.orderOf(queue);
+      order.save(unwatched, revision);
+      const key = order.isEmpty === news.wasEmpty ? null : queueListKey(queue);
+      if (key !== null && order.isEmpty) rows.remove(key);
+      else if (key !== null) rows.put({ key, value: noBytes, contentType: null }, revision);
+      rows.queueChanged?.(news);
+    }
+  }
+}

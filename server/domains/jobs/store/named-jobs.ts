@@ -1,0 +1,129 @@
+/**
+ * Finds the jobs that a program means by an id. With `idUntil`, an id may have several jobs (`../state/reused-ids.ts`).
+ *
+ * Each lookup begins with a linearizable read of the job without `idUntil`. So the local reads after it are recent enough.
+ */
+
+import { failedQueue, jobValueKey } from "../state/job-rows.ts";
+import { operationsMax } from "../../../state/commands/transaction.ts";
+import { hasMark } from "../state/debounced-jobs.ts";
+import { recordKeyOf } from "../state/job-record.ts";
+import { jobStateIn } from "../state/job-state.ts";
+import { idInKeys, reusedIdIn, stemOf } from "../state/reused-ids.ts";
+import type { Failure } from "../../../store/failure.ts";
+import { findJob, type FoundJob, type StoredJob } from "./job-lookup.ts";
+import type { QueueAccess } from "./queue-access.ts";
+import { local } from "./queue-lanes.ts";
+
+/** Maximum number of jobs that one request cancels. Each needs two operations. */
+const cancelledMax = operationsMax / 2;
+
+/** The ids in the first keys with this prefix: the newest job comes first. */
+async function idsBelow(
+  { node }: QueueAccess,
+  prefix: string,
+  limit: number,
+): Promise<string[] | Failure> {
+  const listed = await node.replica.list({ prefix, limit, keysOnly: true, ...local });
+  return listed.ok ? listed.rows.flatMap(({ key }) => reusedIdIn(key) ?? []) : listed;
+}
+
+/** The newest job that has a key with one of the prefixes. Null if there is none. */
+async function newestBelow(
+  access: QueueAccess,
+  prefixes: readonly string[],
+): Promise<FoundJob | null> {
+  for (let tried: string | undefined; ;) {
+    const ids: string[] = [];
+    for (const prefix of prefixes) {
+      const first = await idsBelow(access, prefix, 1);
+      if ("ok" in first) return first;
+      ids.push(...first);
+    }
+    const [newest] = ids.sort();
+    if (newest === undefined || newest === tried) return null;
+    const found = await findJob(access, newest);
+    if (!found.ok || found.job !== null) return found;
+    tried = newest;
+  }
+}
+
+const failedPrefix = (queue: string, id: string): string =>
+  recordKeyOf(failedQueue(queue), stemOf(id));
+
+/** A worker of the failed jobs changes the state, but not the value. */
+const endRevisionOf = (job: StoredJob): number =>
+  (job.place === "done" ? job.state : job.value).createRevision;
+
+/** The result has no job if the newest job has left nothing, although an earlier one has failed. */
+export async function findNewestJob(access: QueueAccess, id: string): Promise<FoundJob> {
+  const plain = await findJob(access, idInKeys(id));
+  if (!plain.ok || plain.job?.place === "queue") return plain;
+  const own = [recordKeyOf, jobValueKey].map((keyOf) => keyOf(access.queue, stemOf(id)));
+  // A retry may move the job back between two reads, so the queue is read twice.
+  const newest = await newestBelow(access, [...own, failedPrefix(access.queue, id), ...own]);
+  if (!newest?.ok || newest.job === null || newest.job.place === "queue") return newest ?? plain;
+  const stateBytes = newest.job.state.value;
+  const hasSuccessor =
+    hasMark({ state: jobStateIn(stateBytes), stateBytes }) ||
+    (plain.job !== null && endRevisionOf(plain.job) > endRevisionOf(newest.job));
+  return hasSuccessor ? plain : newest;
+}
+
+/** Whether several jobs with the id wait or run. `newest` is the id in the keys of the job that `findNewestJob` has just found. */
+export async function hasSeveralJobs(
+  access: QueueAccess,
+  id: string,
+  newest: string,
+): Promise<boolean | Failure> {
+  const ids = await idsBelow(access, recordKeyOf(access.queue, stemOf(id)), 2);
+  return "ok" in ids ? ids : ids.length + Number(newest === idInKeys(id)) > 1;
+}
+
+/** If no job with the id has failed, the result may have another job. */
+export async function findFailedJob(access: QueueAccess, id: string): Promise<FoundJob> {
+  const plain = await findJob(access, idInKeys(id));
+  if (!plain.ok) return plain;
+  return (await newestBelow(access, [failedPrefix(access.queue, id)])) ?? plain;
+}
+
+/** The one job with this unique id, or the job without `idUntil` that has this id. */
+export const findExactJob = (access: QueueAccess, id: string): Promise<FoundJob> =>
+  findJob(access, idInKeys(id));
+
+export interface JobsToCancel {
+  readonly jobs: readonly StoredJob[];
+  /** The place of the older jobs that one request does not cover. */
+  readonly omitted?: "queue" | "done" | undefined;
+}
+
+/** The jobs with the id that wait or run. Without such jobs, the newest failed job and the finished jobs. */
+export async function findJobsToCancel(
+  access: QueueAccess,
+  id: string,
+): Promise<JobsToCancel | Failure> {
+  const plain = await findJob(access, idInKeys(id));
+  if (!plain.ok) return plain;
+  const jobs: StoredJob[] = plain.job?.place === "queue" ? [plain.job] : [];
+  const prefix = recordKeyOf(access.queue, stemOf(id));
+  const room = cancelledMax - jobs.length;
+  const listed = await idsBelow(access, prefix, room + 1);
+  if ("ok" in listed) return listed;
+  const queued = listed.slice(0, room);
+  for (const found of await Promise.all(queued.map((each) => findJob(access, each)))) {
+    if (!found.ok) return found;
+    if (found.job !== null) jobs.push(found.job);
+  }
+  if (jobs.length > 0) return { jobs, omitted: listed.length > room ? "queue" : undefined };
+  const failed = await newestBelow(access, [failedPrefix(access.queue, id)]);
+  const kept = await idsBelow(access, jobValueKey(access.queue, stemOf(id)), operationsMax);
+  if ("ok" in kept) return kept;
+  const ids = [...new Set(kept)].slice(0, cancelledMax - 2);
+  const done = await Promise.all(ids.map((each) => findJob(access, each)));
+  for (const found of [plain, failed, ...done]) {
+    if (found?.ok === false) return found;
+    if (found?.job) jobs.push(found.job);
+  }
+  const hasMore = kept.length === operationsMax || new Set(kept).size > ids.length;
+  return { jobs, omitted: hasMore ? "done" : undefined };
+}

@@ -1,0 +1,106 @@
+/** The id, the time and the rows of a new job. Both the routes of jobs and transactions add jobs. */
+
+import { Buffer } from "node:buffer";
+import {
+  jobStateBytes,
+  jobToken,
+  logLane,
+  partsOfToken,
+  retryMsDefault,
+  wallLane,
+  type JobState,
+} from "../state/job-rows.ts";
+import type { PutJobOperation } from "../../../state/commands/transaction.ts";
+import { laneOfJobGroup } from "../state/job-groups.ts";
+import { firstReusedId, idInKeys, stemOf } from "../state/reused-ids.ts";
+import { shownValue } from "../../../store/failure.ts";
+import type { NewJob } from "./job-port.ts";
+
+/** The detail of an error. `segments` says how many the name needs, such as "2 segments". */
+export const queueWithoutShardKey = (queue: string, segments: string): string =>
+  `this keyspace has shards, so the name of a queue needs a whole shard key, and ${shownValue(queue)} has none; use ${segments}, or a name in braces such as {mail}`;
+
+interface RandomBytes {
+  bytes(count: number): Uint8Array;
+}
+
+const runBytes = 6;
+const countDigits = 8;
+
+/** Makes ids. They rise, so the jobs that one node adds in the same millisecond need no ordinals. */
+export class JobIds {
+  /** Different for each start of a node, so that ids are unique. */
+  #run: string;
+  readonly #newRun: () => string;
+  #count = 0;
+
+  constructor(random: RandomBytes) {
+    this.#newRun = () => Buffer.from(random.bytes(runBytes)).toString("hex");
+    this.#run = this.#newRun();
+  }
+
+  next(): string {
+    this.#count++;
+    // The ids have a fixed length.
+    if (this.#count === 16 ** countDigits) [this.#run, this.#count] = [this.#newRun(), 1];
+    return this.#count.toString(16).padStart(countDigits, "0") + this.#run;
+  }
+}
+
+const idsOfNodes = new WeakMap<object, JobIds>();
+
+export function jobIdsOf(node: { readonly random: RandomBytes }): JobIds {
+  const ids = idsOfNodes.get(node) ?? new JobIds(node.random);
+  idsOfNodes.set(node, ids);
+  return ids;
+}
+
+function firstIdOf({ options }: NewJob, id: string, ids: Pick<JobIds, "next">): string {
+  return options?.idUntil === undefined
+    ? idInKeys(id)
+    : firstReusedId(stemOf(id), ids.next(), options.idUntil);
+}
+
+/** The token of a new job. */
+export function firstTokenOf(job: NewJob, nowMs: number, ids: Pick<JobIds, "next">): string {
+  const { id, priority = 0, atMs, group } = job.options ?? {};
+  const own = id === undefined ? ids.next() : firstIdOf(job, id, ids);
+  if (group !== undefined) return jobToken(nowMs, own, laneOfJobGroup(group));
+  if (atMs !== undefined) return jobToken(atMs, own, wallLane(priority));
+  return jobToken(nowMs + job.delayMs, own, logLane(priority));
+}
+
+export function firstStateOf({ retryMs, keysIfFailed, options }: NewJob): JobState {
+  const state = { attempt: 0, retryMs, ...(keysIfFailed.length === 0 ? {} : { keysIfFailed }) };
+  if (options === undefined) return state;
+  const { id, keepIdMs, keepResultMs, schedule, group, groupMax, parent } = options;
+  return {
+    ...state,
+    id: id === undefined || (idInKeys(id) === id && !options.idUntil) ? undefined : id,
+    keepIdMs: keepIdMs || undefined,
+    keepResultMs,
+    schedule: schedule?.name,
+    scheduledMs: schedule?.atMs,
+    group,
+    groupMax,
+    parent,
+  };
+}
+
+const plainState = jobStateBytes({ attempt: 0, retryMs: retryMsDefault });
+
+/** The operation that adds a job after all earlier jobs with its priority and its time, unless its id is taken. */
+export function putJobInOrder(queue: string, token: string, job: NewJob): PutJobOperation {
+  const { value, contentType, traceparent } = job;
+  const isPlain = job.retryMs === retryMsDefault && job.keysIfFailed.length === 0 && !job.options;
+  const state =
+    isPlain && traceparent === undefined
+      ? plainState
+      : jobStateBytes({ ...firstStateOf(job), traceparent });
+  const placing = { delayMs: job.delayMs, hasNewId: job.options?.id === undefined };
+  return { op: "putJob", queue, token, state, value, contentType, placing };
+}
+
+/** The id by which programs know a job. */
+export const idOfJob = (token: string, { id }: Pick<JobState, "id"> = {}): string =>
+  id ?? partsOfToken(token)?.id ?? "";
