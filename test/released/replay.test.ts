@@ -6,6 +6,7 @@
 import { inspect } from "node:util";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../server/app/domains.ts";
 import type { LogEntry } from "../../server/raft/entry.ts";
 import { decodeCommand } from "../../server/state/commands/command-codec.ts";
 import {

@@ -1,5 +1,6 @@
 /** Two relays in simulated time, on a network whose faults a test chooses. Every message passes the real codec. */
 
+import "../../server/app/domains.ts";
 import { SimClock } from "../../lab/world/clock.ts";
 import { SimTime } from "../../lab/world/time.ts";
 import { defaultLimits } from "../../server/limits.ts";

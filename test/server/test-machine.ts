@@ -1,5 +1,6 @@
 /** The simulated state machine of `lab`, with its own assertions in place of the checks of a simulation. */
 
+import "../../server/app/domains.ts";
 import { memberNamed } from "../../lab/process/directories.ts";
 import { MachineFile, SimMachine } from "../../lab/state/machine.ts";
 import { assert, must } from "../../server/base/assert.ts";

@@ -1,6 +1,7 @@
 /** One node's state, watches and history on a simulated disk, beside a model that forgets nothing. */
 
 import * as assert from "uvu/assert";
+import "../../server/app/domains.ts";
 import { CommittedChanges } from "../../lab/state/changes.ts";
 import { MachineFile, SimMachine } from "../../lab/state/machine.ts";
 import { SimDisk } from "../../lab/world/disk.ts";

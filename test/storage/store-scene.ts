@@ -11,6 +11,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
+import "../../server/app/domains.ts";
 import { must } from "../../server/base/assert.ts";
 import { configuration, encodeConfiguration } from "../../server/raft/configuration.ts";
 import { index, nodeId, term, type LogEntry, type EntryKind } from "../../server/raft/entry.ts";

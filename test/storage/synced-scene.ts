@@ -1,5 +1,6 @@
 /** The note of how far a log is synced, on a disk that forgets. Opened with the log, it misses what is lost. */
 
+import "../../server/app/domains.ts";
 import { SyncedNote } from "../../storage/log/synced-note.ts";
 import { unowned } from "../../storage/disk/owner.ts";
 import type { MemoryDisk } from "./memory-disk.ts";

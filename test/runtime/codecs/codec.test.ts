@@ -4,6 +4,7 @@ import { Buffer } from "node:buffer";
 import { decode, encode } from "@msgpack/msgpack";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../server/app/domains.ts";
 import { index, nodeId } from "../../../server/raft/entry.ts";
 import {
   decodeCommand,

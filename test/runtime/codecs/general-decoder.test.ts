@@ -6,6 +6,7 @@ import { createHash } from "node:crypto";
 import { decode, decodeMulti, encode } from "@msgpack/msgpack";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../server/app/domains.ts";
 import { index, term, type LogEntry } from "../../../server/raft/entry.ts";
 import { PeerEncoder } from "../../../server/replica/peers/peer-codec.ts";
 import { decodeCommand, encodeCommand } from "../../../server/state/commands/command-codec.ts";

@@ -1,5 +1,6 @@
 /** Seeded commands for series, and rows in memory that they are applied to. */
 
+import "../../../../../server/app/domains.ts";
 import { MapRows } from "../../../../../lab/state/map-rows.ts";
 import { SeededRandom } from "../../../../../lab/world/random.ts";
 import { index } from "../../../../../server/raft/entry.ts";

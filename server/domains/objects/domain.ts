@@ -1,0 +1,9 @@
+/** Replicated objects. Their state is plain keys, and their methods run in a service (`node/service/`). */
+
+import type { Domain } from "../domain.ts";
+import { objectDeclarations } from "./routes/operations.ts";
+
+export const objects: Domain = {
+  name: "objects",
+  keyspaceDeclarations: objectDeclarations,
+};

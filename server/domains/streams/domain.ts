@@ -1,0 +1,10 @@
+/** Streams: lists of appends under a name (`state/stream-rows.ts`). */
+
+import type { Domain } from "../domain.ts";
+import { streamToolDeclarations } from "./routes/commands.ts";
+import { streamDeclarations } from "./routes/operations.ts";
+
+export const streams: Domain = {
+  name: "streams",
+  keyspaceDeclarations: [...streamDeclarations, ...streamToolDeclarations],
+};
