@@ -264,6 +264,7 @@ function scenarios(path: string): void {
         "Changes",
         "Objects",
         "Queues",
+        "Streams",
         "Series",
         "Locks",
       ]);

@@ -149,7 +149,7 @@ function scenarios(path: string): void {
   scenario("the queue of Deno KV is a queue, and no kind of objects", async (scope) => {
     const { kv } = scene();
     await kv.jobs("deno/").add(Uint8Array.of(10, 1, 255));
-    await kv.put("cart//ada/result", "{}", { contentType });
+    await kv.put("cart//ada/result", '{"request":"f"}', { contentType });
     await kv.put("cart/ada", "{}", { contentType });
     const page = await opened(scope, "#queues");
     await linkIn(page, "1 due in deno/").waitFor();

@@ -127,6 +127,8 @@ function scenarios(path: string): void {
     "objects",
     "queues",
     "queues?name=mail&job=a",
+    "streams",
+    "streams?name=a",
     "series",
     "locks",
     "tokens",

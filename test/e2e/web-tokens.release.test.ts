@@ -117,6 +117,7 @@ forEachEntrance(({ scenario, cluster, opened }) => {
       "Changes",
       "Objects",
       "Queues",
+      "Streams",
       "Series",
       "Locks",
     ]);

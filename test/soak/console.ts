@@ -26,7 +26,7 @@ const hows: Readonly<Record<string, Parameters<typeof Pages.of>[1]>> = {
   phone: { viewport: { width: 390, height: 800 }, colorScheme: "light", deviceScaleFactor: 2 },
 };
 
-const manual = { viewport: { width: 1120, height: 640 }, deviceScaleFactor: 2 };
+const manual = { viewport: { width: 1200, height: 640 }, deviceScaleFactor: 2 };
 
 const longKey = `telemetry/eu/${"device-7f3a9c1e5b2d4f60/".repeat(3)}temperature-of-the-second-circuit`;
 
