@@ -88,7 +88,7 @@ export class Watching {
     return {
       wantsRowBefore: (key, revisions) => watches.wantsRowBefore(key, revisions),
       touched: (row) => watches.touched(row),
-      queueChanged: (news) => watches.queueChanged(news),
+      tell: (listener, news) => watches.tell(listener, news),
       flushing: () => watches.flushing(),
       changed: (change) => watches.changed(change),
       applied: (at) => watches.applied(at),

@@ -51,7 +51,7 @@ import { lastingOf, MapRows, type Lasting } from "./map-rows.ts";
 import type { CommittedChanges } from "./changes.ts";
 import { readTrial, type Version } from "./versions.ts";
 import { SavedRows, type VolatileRecovery } from "./saved-rows.ts";
-import { IndexWork } from "../../server/domains/indexes/state/indexed-values.ts";
+import { Workload } from "../../server/state/rows/memos.ts";
 
 interface Bookkeeping {
   readonly applied: AppliedState;
@@ -198,7 +198,6 @@ export interface MachineOptions {
 }
 
 export class SimMachine implements StateMachine {
-  readonly indexWork = new IndexWork();
   readonly #file: MachineFile;
   readonly #onApplied: (point: AppliedPoint) => void;
   readonly #told: CommittedChanges | null;
@@ -548,13 +547,14 @@ export class SimMachine implements StateMachine {
     }
     const { configuration } = this.applied;
     const seriesTree = this.#seriesTree;
-    const result = applyCommand(
-      { rows, watched, requests, configuration, seriesTree, indexWork: this.indexWork },
-      entry,
-    );
+    const result = applyCommand({ rows, watched, requests, configuration, seriesTree }, entry);
     if (isRemembered(entry, result))
       this.#entryChain = crc32(this.#requests.hash, this.#entryChain);
     return result;
+  }
+
+  get workload(): Workload {
+    return this.#lasting.memos.of(Workload);
   }
 
   get addedDeadlines(): number {

@@ -5,7 +5,6 @@ import type { Row, RowRevisions } from "../../server/state/commands/row.ts";
 import { Deadlines } from "../../server/state/rows/deadlines.ts";
 import { compareKeys, type KeyRange } from "../../server/state/commands/key-range.ts";
 import { LeasedKeys } from "../../server/state/rows/leased-keys.ts";
-import { QueuedRemovals } from "../../server/domains/indexes/state/queued-removals.ts";
 import {
   rowOf,
   withTtl,
@@ -15,13 +14,14 @@ import {
   type MachineRows,
 } from "../../server/state/rows/rows.ts";
 import type { ColdRows } from "./cold-rows.ts";
+import { Memos } from "../../server/state/rows/memos.ts";
 
 export class MapRows implements MachineRows {
   readonly #rows: Map<string, Row>;
   readonly #changed: (key: string, before: Row | null, after: Row | null) => void;
   readonly deadlines: Deadlines;
   readonly leased: LeasedKeys;
-  readonly queuedRemovals: QueuedRemovals;
+  readonly memos: Memos;
   timeMs = 0;
   /** Null if reads take no time. */
   cold: ColdRows | null = null;
@@ -29,11 +29,11 @@ export class MapRows implements MachineRows {
   constructor(
     rows: Map<string, Row>,
     changed: (key: string, before: Row | null, after: Row | null) => void = () => {},
-    { deadlines, leased, queuedRemovals }: Lasting = lastingOf(rows),
+    { deadlines, leased, memos }: Lasting = lastingOf(rows),
   ) {
     this.deadlines = deadlines;
     this.leased = leased;
-    this.queuedRemovals = queuedRemovals;
+    this.memos = memos;
     this.#rows = rows;
     this.#changed = changed;
   }
@@ -100,14 +100,14 @@ export class MapRows implements MachineRows {
 export interface Lasting {
   readonly deadlines: Deadlines;
   readonly leased: LeasedKeys;
-  readonly queuedRemovals: QueuedRemovals;
+  readonly memos: Memos;
 }
 
 export function lastingOf(rows: ReadonlyMap<string, Row>): Lasting {
   const lasting = {
     deadlines: new Deadlines(),
     leased: new LeasedKeys(),
-    queuedRemovals: new QueuedRemovals(),
+    memos: new Memos(),
   };
   for (const { key, expiresMs, lease } of rows.values()) {
     lasting.deadlines.set(key, expiresMs);

@@ -1,8 +1,12 @@
 /** Everything that a domain declares. `server/app/domains.ts` lists the domains, and the core knows them only through that list. */
 
 import type { Declaration } from "../api/operations/command.ts";
+import type { DeclaresRules } from "../state/keys/newest-rules.ts";
+import type { DeclaresLayer } from "../state/keys/execute.ts";
+import type { DeclaresMachine } from "../state/declared/machine.ts";
+import type { DeclaresSlices } from "../replica/loop/slices.ts";
 
-export interface Domain {
+export interface Domain extends DeclaresRules, DeclaresLayer, DeclaresMachine, DeclaresSlices {
   readonly name: string;
   /** The routes and commands that concern the whole cluster. */
   readonly declarations?: readonly Declaration[];

@@ -76,7 +76,7 @@ export function answerQuery(
         resultBytesMax: bytesMax ?? resultBytesMax,
         countsKeys: bytesMax !== undefined,
         // No feature changes the result of a read.
-        rules: newestRules,
+        rules: newestRules(),
       };
       return { type: "transaction", result: transact(rows, query.reads, options) };
     }

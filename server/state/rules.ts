@@ -17,4 +17,4 @@ export function rulesIn(configuration: Pick<Configuration, "features"> | null): 
 }
 
 const rulesOf = (features: readonly string[]): Rules =>
-  withEarlierRules(newestRules, (feature) => isActive({ features }, feature));
+  withEarlierRules(newestRules(), (feature) => isActive({ features }, feature));

@@ -198,12 +198,12 @@ function rememberedNow(then: readonly TransactionOperation[]): Uint8Array {
   const indexes = [true, false].map((unique, id) => ({ ...definition, unique, id }));
   const list = utf8(JSON.stringify({ lastId: 1, indexes, dropped: [] }));
   rows.put({ key: indexListKey, value: list, contentType: null }, index(1));
-  const rules = then === tooDeep ? shallowIndexRules : newestRules.indexes;
+  const rules = then === tooDeep ? shallowIndexRules : newestRules().indexes;
   Object.assign(rows, { checks: checksOf(rows, indexListIn(rows).indexes, rules) });
   const once = { op: "transaction", conditions: [], then, otherwise: [] } as const;
   const fingerprint = new Uint8Array(fingerprintBytes);
   const command: Command = { op: "once", requestKey: "r", fingerprint, command: once };
-  execute(rows, requests, { command, entry: { index: index(9), timeMs: 1 }, rules: newestRules });
+  execute(rows, requests, { command, entry: { index: index(9), timeMs: 1 }, rules: newestRules() });
   return requests.find("r")?.answer ?? none;
 }
 

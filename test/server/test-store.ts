@@ -29,7 +29,10 @@ import {
 } from "../../server/state/commands/command-codec.ts";
 import { machineNumbers, type MachineNumber } from "../../server/state/commands/command-header.ts";
 import type { Command } from "../../server/state/commands/command.ts";
-import { encodeIndexCommand } from "../../server/domains/indexes/state/field-index.ts";
+import {
+  encodeIndexCommand,
+  indexMachineNumber,
+} from "../../server/domains/indexes/state/field-index.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { dueSlices } from "../../server/domains/indexes/state/slices.ts";
 import { featuresOfRelease, type HeldRelease } from "../../server/state/features/known-features.ts";
@@ -207,7 +210,7 @@ export class TestStore extends ReplicaStore {
           );
       }
       node.write(command, done, machine);
-      if (machine === machineNumbers.indexes && !this.holdsIndexSlices) node.runIndexSteps();
+      if (machine === indexMachineNumber && !this.holdsIndexSlices) node.runIndexSteps();
     };
   }
 
@@ -304,7 +307,7 @@ class LoneNode {
   runIndexSteps(): void {
     this.#settle();
     for (let due; (due = this.machine.readRows(dueSlices)).length > 0;)
-      for (const op of due) this.execute(encodeIndexCommand({ op }), machineNumbers.indexes);
+      for (const op of due) this.execute(encodeIndexCommand({ op }), indexMachineNumber);
   }
 
   #settle(): void {

@@ -12,11 +12,12 @@ import type { SimMachine } from "../../lab/state/machine.ts";
 import { claim } from "../../lab/world/trace.ts";
 import type { WriteAnswer } from "../../server/replica/loop/pending-writes.ts";
 import { encodeCommand } from "../../server/state/commands/command-codec.ts";
-import { machineNumbers, type MachineNumber } from "../../server/state/commands/command-header.ts";
+import type { MachineNumber } from "../../server/state/commands/command-header.ts";
 import {
   definitionOf,
   encodeIndexCommand,
   type FieldIndexDefinition,
+  indexMachineNumber,
 } from "../../server/domains/indexes/state/field-index.ts";
 import {
   operationsMax,
@@ -148,7 +149,7 @@ export class IndexLoad {
     const { random } = this.#world;
     const definition = random.pick(definitions);
     const send = (op: "create" | "drop"): void =>
-      this.#write(process, encodeIndexCommand({ op, ...definition }), machineNumbers.indexes);
+      this.#write(process, encodeIndexCommand({ op, ...definition }), indexMachineNumber);
     const exists = replica.machine
       .readRows(indexListIn)
       .indexes.some((each) => isSameIndex(each, definition));
@@ -167,7 +168,7 @@ export class IndexLoad {
       this.#write(
         process,
         encodeIndexCommand({ op: "create", ...definitionOf(each) }),
-        machineNumbers.indexes,
+        indexMachineNumber,
       );
     }
   }

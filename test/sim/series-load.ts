@@ -3,8 +3,10 @@
  * no value that was refused has counted.
  */
 
-import { machineNumbers } from "../../server/state/commands/command-header.ts";
-import { encodeSeriesCommand } from "../../server/domains/series/state/series-codec.ts";
+import {
+  encodeSeriesCommand,
+  seriesMachineNumber,
+} from "../../server/domains/series/state/series-codec.ts";
 import { bucketOf, type SeriesCommand } from "../../server/domains/series/state/series-command.ts";
 import { isActive } from "../../server/state/features/known-features.ts";
 import { seriesKey } from "../../server/domains/series/state/series-rows.ts";
@@ -71,7 +73,7 @@ export class SeriesLoad {
           claim(answer.result.op === "series", () => `a series answers ${answer.result.op}`);
           this.#world.coverage.add("a command for series is acknowledged");
         },
-        machineNumbers.series,
+        seriesMachineNumber,
       ),
     );
   }

@@ -10,6 +10,7 @@ import {
 import {
   decodeIndexCommand,
   indexSlices,
+  indexMachineNumber,
 } from "../../../server/domains/indexes/state/field-index.ts";
 import { archiveElections } from "../../../server/store/archive.ts";
 import { standbyElections } from "../../../server/store/standby.ts";
@@ -22,7 +23,7 @@ const housekeepingBytesMax = 8 << 10;
  */
 export function isHousekeeping({ kind, data }: LogEntry): boolean {
   if (kind !== "command") return kind === "noop";
-  if (machineIn(data) === machineNumbers.indexes) {
+  if (machineIn(data) === indexMachineNumber) {
     const command = decodeIndexCommand(data, commandHeaderBytes);
     return typeof command !== "string" && indexSlices.some((slice) => slice === command.op);
   }

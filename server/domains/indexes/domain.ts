@@ -2,8 +2,16 @@
 
 import type { Domain } from "../domain.ts";
 import { indexDeclarations } from "./routes/commands.ts";
+import { indexRules } from "./state/strict-indexes.ts";
+import { indexLayer } from "./state/indexed-values.ts";
+import { indexMachine } from "./state/index-machine.ts";
+import { indexSliceKinds } from "./store/slice-kinds.ts";
 
 export const indexes: Domain = {
   name: "indexes",
   keyspaceDeclarations: indexDeclarations,
+  rules: { indexes: indexRules },
+  layer: indexLayer,
+  machine: indexMachine,
+  slices: indexSliceKinds,
 };

@@ -2,8 +2,13 @@
 
 import type { Domain } from "../domain.ts";
 import { jobDeclarations } from "./routes/operations.ts";
+import { jobRules, jobLayer } from "./state/job-rules.ts";
+import { migrationSlices } from "./store/migration-slices.ts";
 
 export const jobs: Domain = {
   name: "jobs",
   keyspaceDeclarations: jobDeclarations,
+  rules: { jobs: jobRules },
+  layer: jobLayer,
+  slices: [migrationSlices],
 };

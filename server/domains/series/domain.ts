@@ -2,8 +2,12 @@
 
 import type { Domain } from "../domain.ts";
 import { seriesDeclarations } from "./routes/commands.ts";
+import { runSeriesCommand } from "./state/series.ts";
+import { seriesMachine } from "./state/series-machine.ts";
 
 export const series: Domain = {
   name: "series",
   keyspaceDeclarations: seriesDeclarations,
+  rules: { runSeriesCommand },
+  machine: seriesMachine,
 };

@@ -3,8 +3,10 @@
 import type { Domain } from "../domain.ts";
 import { streamToolDeclarations } from "./routes/commands.ts";
 import { streamDeclarations } from "./routes/operations.ts";
+import { streamRules } from "./state/stream-operation.ts";
 
 export const streams: Domain = {
   name: "streams",
   keyspaceDeclarations: [...streamDeclarations, ...streamToolDeclarations],
+  rules: streamRules,
 };

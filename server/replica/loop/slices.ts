@@ -1,29 +1,54 @@
 /**
- * Proposes the slices that build, sweep and clear indexes of values (`server/domains/indexes/state/slices.ts`), and those that migrate
- * jobs (`server/domains/jobs/state/job-migration.ts`), while this replica leads.
+ * Proposes the slices of the long work that domains declare, while this replica leads. A slice is an ordinary entry. It names no keys
+ * and finds its work in the rows, so it may be lost or repeated.
  *
- * A wave (`wave-pace.ts`) has equally many slices of each kind that is due. They follow the keys that clients create. Otherwise a
- * build might never end, and removed keys would pile up.
+ * A wave (`wave-pace.ts`) has equally many slices of each kind that is due. They follow the keys that clients create. Otherwise
+ * the work might never end (`Workload.slices`).
  *
  * A replica with a pending write does not rest, so the tick after a wave is never skipped. A pause needs `isPausing`.
  */
 
+import { Buffer } from "node:buffer";
 import type { LogEntry } from "../../raft/entry.ts";
 import {
   commandHeaderBytes,
-  machineIn,
-  machineNumbers,
+  commandBytes,
+  type MachineNumber,
 } from "../../state/commands/command-header.ts";
-import { encodeIndexCommand, type IndexSlice } from "../../domains/indexes/state/field-index.ts";
-import { encodeCommand } from "../../state/commands/command-codec.ts";
-import { transactionOf } from "../../state/commands/transaction.ts";
-import { hasBaseline, isActive } from "../../state/features/known-features.ts";
-import { isSliceDue } from "../../domains/jobs/state/job-migration.ts";
-import { dueSlices, sliceKeys } from "../../domains/indexes/state/slices.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 import { WavePace } from "./wave-pace.ts";
+import { domainTable } from "../../base/domain-tables.ts";
+import { machineOfEntry } from "../../state/machines.ts";
+import type { Configuration } from "../../raft/configuration.ts";
+import type { RowReader } from "../../state/rows/rows.ts";
 
-export type Slice = IndexSlice | "migrateJobs";
+export interface SliceKind {
+  readonly machineNumber: MachineNumber;
+  /** Returns the command of each slice, without its header. */
+  readonly command: () => Uint8Array;
+  /** Whether the features of the configuration allow the command. Default: they do. */
+  readonly isAllowed?: (configuration: Configuration | null) => boolean;
+  /** Whether a slice has work. The leader asks in each tick. */
+  readonly isDue: (rows: RowReader) => boolean;
+  /** The slices go on while space is short. Default: they pause. */
+  readonly freesSpace?: boolean;
+  /** No request waits for the work, so it gets less time. Default: false. */
+  readonly canWait?: boolean;
+  /** Lines for the node's log, when the work begins and when it is complete. */
+  readonly lines?: { readonly begun: string; readonly done: string };
+  /** While slices are due, the report of the replica has this condition, and health shows this note. Reports carry the name, so it never changes. */
+  readonly work?: { readonly condition: string; readonly note: string };
+}
+
+export interface DeclaresSlices {
+  readonly slices?: readonly SliceKind[];
+}
+
+const kinds = domainTable((domains: readonly DeclaresSlices[]) =>
+  domains.flatMap(({ slices = [] }) => slices).map((kind) => ({ ...kind, bytes: kind.command() })),
+);
+
+type Slice = ReturnType<typeof kinds>[number];
 
 export interface SlicesOptions extends Pick<
   ReplicaParts,
@@ -41,16 +66,24 @@ export interface SlicesOptions extends Pick<
   readonly added: () => void;
 }
 
-const migrationCommand = encodeCommand(transactionOf([], { op: "migrateJobs" }));
+/** The `work` of these kinds, in the order of the conditions. Default: of all kinds. */
+export const workOf = (slices: readonly SliceKind[] = kinds()): NonNullable<SliceKind["work"]>[] =>
+  slices.flatMap(({ work }) => work ?? []).sort((a, b) => (a.condition < b.condition ? -1 : 1));
 
-/** Whether the entry is a slice of an index or of the migration. */
-export const isSlice = ({ data }: LogEntry): boolean =>
-  machineIn(data) === machineNumbers.indexes ||
-  (data.byteLength === commandHeaderBytes + migrationCommand.byteLength &&
-    migrationCommand.every((byte, at) => byte === data[commandHeaderBytes + at]));
+/** Whether an applied command is long work, and no traffic. */
+export function isSlice(entry: LogEntry): boolean {
+  const { number, isBackground } = machineOfEntry(entry);
+  if (isBackground === true) return true;
+  for (const { machineNumber, bytes } of kinds()) {
+    if (machineNumber !== number || entry.data.byteLength !== commandHeaderBytes + bytes.byteLength)
+      continue;
+    if (Buffer.compare(commandBytes(entry.data), bytes) === 0) return true;
+  }
+  return false;
+}
 
-/** The shares of the time beside requests. Queries wait for a build and a sweep, but not for the rows of a dropped index. */
-const [awaitedShare, clearShare] = [1 / 2, 1 / 5];
+/** The shares of the time beside requests. */
+const [awaitedShare, patientShare] = [1 / 2, 1 / 5];
 
 export class Slices {
   readonly #options: SlicesOptions;
@@ -70,9 +103,9 @@ export class Slices {
     if (this.#inFlight > 0) return;
     const { machine, nowMs } = this.#options;
     const due = this.#due();
-    this.#logMigration(due);
+    this.#log(due);
     this.due = due;
-    const added = (machine.indexWork?.newKeys ?? 0) / sliceKeys;
+    const added = machine.workload?.slices ?? 0;
     this.isPausing = false;
     if (due.length === 0) return this.#pace.reset(added, nowMs());
     const count =
@@ -82,43 +115,40 @@ export class Slices {
     for (const slice of due) for (let nth = 0; nth < count; nth++) this.#propose(slice);
   }
 
-  #logMigration(due: readonly Slice[]): void {
+  #log(due: readonly Slice[]): void {
     const { inform, machine } = this.#options;
-    const [was, is] = [this.due.includes("migrateJobs"), due.includes("migrateJobs")];
-    if (is && !was)
-      inform?.("searching the keys once for jobs in an earlier format, to convert them");
-    if (was && !is && !machine.readRows(isSliceDue)) inform?.("all jobs have the present format");
+    for (const slice of due)
+      if (slice.lines && !this.due.includes(slice)) inform?.(slice.lines.begun);
+    for (const slice of this.due) {
+      if (slice.lines && !due.includes(slice) && !machine.readRows(slice.isDue))
+        inform?.(slice.lines.done);
+    }
   }
 
   #shareOf(due: readonly Slice[]): number | null {
     const { groupSpace, nowMs, quota, traffic } = this.#options;
     if (traffic.isIdle(nowMs()) || (groupSpace.shortage ?? quota.shortage) !== null) return null;
-    return due.every((slice) => slice === "clear") ? clearShare : awaitedShare;
+    return due.every(({ canWait }) => canWait === true) ? patientShare : awaitedShare;
   }
 
   #due(): Slice[] {
     const { groupSpace, machine, quota, raft } = this.#options;
     if (raft.role.kind !== "leader" || raft.role.transfer !== null) return [];
-    const resumes = isActive(machine.applied.configuration, "release-3");
-    const due: Slice[] = machine.readRows(dueSlices).filter((op) => resumes || op !== "resume");
-    // A lack of space pauses builds and the migration. The other slices free space.
-    if ((groupSpace.shortage ?? quota.shortage) !== null)
-      return due.filter((slice) => slice !== "build");
-    return hasBaseline(machine.applied.configuration) && machine.readRows(isSliceDue)
-      ? [...due, "migrateJobs"]
-      : due;
+    const isShort = (groupSpace.shortage ?? quota.shortage) !== null;
+    return kinds().filter(
+      ({ freesSpace = false, isAllowed, isDue }) =>
+        (freesSpace || !isShort) &&
+        isAllowed?.(machine.applied.configuration) !== false &&
+        machine.readRows(isDue),
+    );
   }
 
-  #propose(op: Slice): void {
+  #propose({ bytes, machineNumber }: Slice): void {
     const { added, nowMs, writes } = this.#options;
     const done = (): void => {
       if (--this.#inFlight === 0) this.#pace.ended(nowMs());
     };
-    const isAdded =
-      op === "migrateJobs"
-        ? writes.add(migrationCommand, nowMs(), done, machineNumbers.keys)
-        : writes.add(encodeIndexCommand({ op }), nowMs(), done, machineNumbers.indexes);
-    if (!isAdded) return;
+    if (!writes.add(bytes, nowMs(), done, machineNumber)) return;
     this.#inFlight++;
     added();
   }

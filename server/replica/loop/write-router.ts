@@ -31,7 +31,7 @@ import { indexListIn } from "../../domains/indexes/state/index-list.ts";
 import { hasBaseline } from "../../state/features/known-features.ts";
 import type { Fetching, Prefetcher } from "../../state/port/prefetch.ts";
 import { needsOfWrite } from "../../state/needs.ts";
-import { machines } from "../../state/machines.ts";
+import { machineOf } from "../../state/machines.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 
 export interface WriteRouterOptions extends Pick<
@@ -125,7 +125,7 @@ export class WriteRouter {
     if (leaderId === null || term === this.#leaderTerm) return;
     if (this.#leaderTerm !== null) {
       this.#options.writes.repeatForwarded((command, machineNumber) =>
-        machines[machineNumber].isRepeatable(command),
+        machineOf(machineNumber).isRepeatable(command),
       );
     }
     this.#leaderTerm = term;
@@ -284,7 +284,7 @@ export class WriteRouter {
     const heard = commands.filter((command) => this.#seenForwards.isFresh(from, command));
     // This version cannot apply such a command, so it must not enter the log. Another leader may know it.
     const newer = heard.filter((frame) =>
-      machines[machineIn(frame)].isNewer(frame, commandHeaderBytes),
+      machineOf(machineIn(frame)).isNewer(frame, commandHeaderBytes),
     );
     if (newer.length > 0) this.reject(from, "notLeader", newer);
     const all = newer.length === 0 ? heard : heard.filter((frame) => !newer.includes(frame));

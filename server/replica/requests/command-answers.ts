@@ -27,10 +27,6 @@ import {
 } from "../../store/options.ts";
 import { assert } from "../../base/assert.ts";
 import type { Index } from "../../raft/entry.ts";
-import {
-  encodeIndexCommand,
-  type FieldIndexCommand,
-} from "../../domains/indexes/state/field-index.ts";
 import { encodeCommand, encodeOnce } from "../../state/commands/command-codec.ts";
 import type {
   Command,
@@ -51,8 +47,6 @@ import {
 } from "../../state/commands/transaction.ts";
 import { isInexact } from "../../domains/indexes/state/field-index.ts";
 import { rejectionCode } from "../../state/commands/rejection.ts";
-import { encodeSeriesCommand } from "../../domains/series/state/series-codec.ts";
-import type { SeriesCommand } from "../../domains/series/state/series-command.ts";
 import { rejectionText } from "./rejection-text.ts";
 import type { ReplicaStatus } from "../loop/replica-status.ts";
 import { ofOperation } from "../../store/failure-reason.ts";
@@ -71,25 +65,19 @@ export function commandForLog(command: PlainCommand, options: WriteOptions): Com
   return withLife({ op: "once", requestKey, fingerprint: own, command }, options);
 }
 
-/** The command for series as it goes into the log. */
-export function seriesCommandForLog(
-  command: SeriesCommand,
+/**
+ * The encoded command of any machine as it goes into the log. `repeated` returns the bytes that are equal in a repeated request, if
+ * `command` is not.
+ */
+export function bytesForLog(
+  command: Uint8Array,
   options: OnceOptions,
-): SeriesCommand | OnceCommand<SeriesCommand> {
-  const { idempotencyKey: requestKey, fingerprint } = options;
+  repeated?: () => Uint8Array,
+): Uint8Array {
+  const { idempotencyKey: requestKey } = options;
   if (requestKey === undefined) return command;
-  // A repeated request has another time.
-  const timeless = command.op === "add" ? { ...command, nowMs: 0 } : command;
-  const own = fingerprint ?? fingerprintOf(encodeSeriesCommand(timeless));
-  return withLife({ op: "once", requestKey, fingerprint: own, command }, options);
-}
-
-/** The command for an index as it goes into the log. */
-export function indexCommandForLog(command: FieldIndexCommand, options: OnceOptions): Uint8Array {
-  const bytes = encodeIndexCommand(command);
-  const { idempotencyKey: requestKey, fingerprint = fingerprintOf(bytes) } = options;
-  if (requestKey === undefined) return bytes;
-  return encodeOnce(withLife({ op: "once", requestKey, fingerprint, command }, options), bytes);
+  const fingerprint = options.fingerprint ?? fingerprintOf(repeated?.() ?? command);
+  return encodeOnce(withLife({ op: "once", requestKey, fingerprint, command }, options), command);
 }
 
 function withLife<Inner>(once: OnceCommand<Inner>, options: OnceOptions): OnceCommand<Inner> {

@@ -20,8 +20,7 @@ import { Watches, type Opened, type SharedByWatches, type WatchLimits } from "..
 import type { Watched } from "../watch/watch-index.ts";
 import type { WatchAnswer, WatchBatches, WatchOptions } from "../../store/watching.ts";
 import type { WatchEnd, Watcher } from "../watch/watcher.ts";
-import type { JobEnd } from "../../domains/jobs/state/job-ends.ts";
-import type { QueueNews } from "../../domains/jobs/state/queue-news.ts";
+import type { Listener } from "../../state/rows/memos.ts";
 
 function watchedOf(options: WatchOptions): Watched {
   const { key, prefix = "", start, end } = options;
@@ -97,12 +96,8 @@ class FollowedSink implements ChangeSink {
     this.#watches.touched(row);
   }
 
-  jobEnded(queue: string, end: JobEnd): void {
-    this.#watches.jobEnded(queue, end);
-  }
-
-  queueChanged(news: QueueNews): void {
-    this.#watches.queueChanged(news);
+  tell<News>(listener: Listener<News>, news: News): void {
+    this.#watches.tell(listener, news);
   }
 
   flushing(): void {

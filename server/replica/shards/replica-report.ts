@@ -9,6 +9,7 @@ import { requestUse } from "../../state/port/stored-requests.ts";
 import type { Replica } from "../loop/replica.ts";
 import type { Replicas, KeptReplica } from "./replicas.ts";
 import type { ReplicaStatus } from "../loop/replica-status.ts";
+import { workOf } from "../loop/slices.ts";
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 
@@ -191,7 +192,7 @@ export const sweepLateMsMax = 10_000;
 type LeaderExpiry = Replica["expiryState"] | null;
 
 /**
- * The faults and the long work of a replica, which only its own node can see. The report of a replica lists the conditions that hold, and
+ * The faults of a replica, which only its own node can see. The report of a replica lists the conditions that hold, and
  * `server/domains/keyspaces/health/findings.ts` turns the faults into findings. Reports carry these names, so a name never changes.
  */
 const checks = {
@@ -208,14 +209,13 @@ const checks = {
   expiry_late: (_, expiry) => (expiry?.lateMs ?? 0) > sweepLateMsMax,
   dates_waiting: (_, expiry) => expiry?.dates === "waiting",
   dates_held: (_, expiry) => expiry?.dates === "held",
-  builds_index: ({ dueSlices }) => dueSlices.includes("build"),
-  clears_index: ({ dueSlices }) => dueSlices.includes("clear"),
-  converts_jobs: ({ dueSlices }) => dueSlices.includes("migrateJobs"),
 } satisfies Record<string, (info: ReplicaStatus, expiry: LeaderExpiry) => boolean>;
 
 export type ReplicaCondition = keyof typeof checks;
 
 const replicaConditions = Object.keys(checks) as ReplicaCondition[];
 
-const conditionsOf = (info: ReplicaStatus, expiry: LeaderExpiry): ReplicaCondition[] =>
-  replicaConditions.filter((name) => checks[name](info, expiry));
+const conditionsOf = (info: ReplicaStatus, expiry: LeaderExpiry): string[] => [
+  ...replicaConditions.filter((name) => checks[name](info, expiry)),
+  ...workOf(info.dueSlices).map(({ condition }) => condition),
+];

@@ -14,14 +14,19 @@
  */
 
 import { nodeId, type NodeId } from "../../raft/entry.ts";
+import { domainTable } from "../../base/domain-tables.ts";
 
 export const commandHeaderBytes = 16;
 
-/** The state machines over the log (`server/state/machines.ts`). A number is never used for another one. */
-export const machineNumbers = { keys: 1, series: 2, catalog: 3, indexes: 4 } as const;
-export type MachineNumber = (typeof machineNumbers)[keyof typeof machineNumbers];
+/** The state machines of the core (`server/state/machines.ts`). Domains declare further ones. */
+export const machineNumbers = { keys: 1, catalog: 3 } as const;
+export type MachineNumber = number;
 
-const lastMachine = machineNumbers.indexes;
+const knownNumbers = domainTable(
+  (domains: readonly { readonly machine?: { readonly number: MachineNumber } }[]) =>
+    new Set([machineNumbers.catalog, ...domains.flatMap(({ machine }) => machine?.number ?? [])]),
+);
+
 const headerVersion = 1;
 
 export interface CommandHeader {
@@ -50,8 +55,8 @@ export function frameCommand(
 export function hasCommandHeader(data: Uint8Array): boolean {
   if (data.byteLength < commandHeaderBytes) return false;
   const machine = data[0] ?? 0;
-  if (machine === 0 || machine > lastMachine || data[1] !== headerVersion) return false;
-  return data[2] === 0 && data[3] === 0;
+  if (machine !== machineNumbers.keys && !knownNumbers().has(machine)) return false;
+  return data[1] === headerVersion && data[2] === 0 && data[3] === 0;
 }
 
 /** Null if the bytes do not begin with a header that this version knows. */
@@ -65,7 +70,7 @@ export function readCommandHeader(data: Uint8Array): CommandHeader | null {
 }
 
 /** The number of the state machine in a valid header. */
-export const machineIn = (data: Uint8Array): MachineNumber => data[0] as MachineNumber;
+export const machineIn = (data: Uint8Array): MachineNumber => data[0] ?? 0;
 
 // Written by hand, because a `DataView` costs memory for as long as the bytes are kept.
 

@@ -15,7 +15,7 @@ import {
 import type { Job } from "../../domains/jobs/state/job-record.ts";
 import type { RecordRules } from "../../domains/jobs/state/job-rules.ts";
 import { hasBegun } from "../../domains/jobs/state/job-state.ts";
-import type { Jobs } from "../../domains/jobs/state/job-table.ts";
+import type { Jobs } from "../../domains/jobs/state/job-access.ts";
 import { isDebounced } from "../../domains/jobs/state/reused-ids.ts";
 
 /** A deferred job is due again in the entry after which all jobs of its id are deferred. The oldest job goes first. */

@@ -1,4 +1,14 @@
-/** Executes commands. The result depends only on the rows, the stored requests and the log entry. */
+/**
+ * Executes commands on keys. The result depends only on the rows, the stored requests and the log entry.
+ *
+ * A domain that must follow the changes of an entry, whichever operation makes them, declares a *layer*. The layers lie on the rows
+ * in the order of the list of domains, and the command runs on the topmost one:
+ *
+ *   command ─► last layer ─► … ─► first layer ─► watchers ─► rows
+ *
+ * So a layer also sees the changes that the layers above it make. After the command, the layers finish from the top down.
+ * A layer may write rows of its own, reject values (`Rows.checks`), and offer a table to operations (`Rows.tableOf`).
+ */
 
 import { assert, unreachable } from "../../base/assert.ts";
 import type { LogEntry, Index } from "../../raft/entry.ts";
@@ -18,7 +28,6 @@ import type {
 } from "../commands/command.ts";
 import { writeDeno } from "../../domains/deno/state/deno-execution.ts";
 import { expire } from "./expire.ts";
-import { mayBeOfJob } from "../../domains/jobs/state/job-rows.ts";
 import { findRequest } from "./joined-results.ts";
 import { decodeResult } from "../commands/result-codec.ts";
 import { executeOnce, onceResultBytesMax } from "./once.ts";
@@ -27,6 +36,7 @@ import type { Rules } from "./newest-rules.ts";
 import type { RequestStore } from "../port/stored-requests.ts";
 import { transact } from "./transact.ts";
 import { resultBytesMax, transactionOf, type FailedResult } from "../commands/transaction.ts";
+import { domainTable } from "../../base/domain-tables.ts";
 
 export interface Execution {
   readonly command: Command;
@@ -37,19 +47,46 @@ export interface Execution {
   readonly unwatched?: Rows;
 }
 
-export function execute(rows: Rows, requests: RequestStore, execution: Execution): CommandResult {
-  const { command, rules, unwatched = rows } = execution;
-  const revision = execution.entry.index;
-  rows.deadlines.countMax = rules.deadlinesMax;
-  const layer = mayChangeJobs(command) ? rules.jobs.layerOf(rows, { revision, unwatched }) : null;
-  const result = executeOn(layer ?? rows, requests, execution);
-  layer?.finish(revision);
-  return result;
+/** The rows of one entry, above the rows that `DeclaresLayer.layer` was given. Most layers extend `RowsLayer`. */
+export interface EntryLayer extends Rows {
+  /** Called after the last change of the command. */
+  finish(revision: Index): void;
 }
 
-function mayChangeJobs(command: Command): boolean {
-  const plain = command.op === "once" ? command.command : command;
-  return (plain.op !== "put" && plain.op !== "delete") || mayBeOfJob(plain.key);
+/** Null if the entry cannot concern the layer. Every write calls it, so that case must be quick and allocate nothing. */
+export type OpenLayer = (rows: Rows, execution: Execution, unwatched: Rows) => EntryLayer | null;
+
+export interface DeclaresLayer {
+  readonly layer?: OpenLayer;
+}
+
+const layers = domainTable((domains: readonly DeclaresLayer[]) =>
+  domains.flatMap(({ layer }) => layer ?? []),
+);
+
+/** Runs a command through all layers, on any rows. */
+export function execute(rows: Rows, requests: RequestStore, execution: Execution): CommandResult {
+  rows.deadlines.countMax = execution.rules.deadlinesMax;
+  return executeFrom(0, rows, execution.unwatched ?? rows, requests, execution);
+}
+
+/** Opens the layers from position `first` on. An options object would cost an allocation for each write. */
+function executeFrom(
+  first: number,
+  rows: Rows,
+  unwatched: Rows,
+  requests: RequestStore,
+  execution: Execution,
+): CommandResult {
+  const all = layers();
+  for (let at = first; at < all.length; at++) {
+    const layer = (all[at] as OpenLayer)(rows, execution, unwatched);
+    if (layer === null) continue;
+    const result = executeFrom(at + 1, layer, unwatched, requests, execution);
+    layer.finish(execution.entry.index);
+    return result;
+  }
+  return executeOn(rows, requests, execution);
 }
 
 function executeOn(
@@ -101,7 +138,7 @@ function failedAfterLarge(
 const isTooLarge = (result: BatchedResult): result is FailedResult =>
   result.op === "failed" && "reason" in result.why && result.why.reason === "resultsTooLarge";
 
-/** A put can fail under a strict index, and with a time to live if `Rules.deadlinesMax` is finite. */
+/** A put can fail under the checks of a layer, and with a time to live if `Rules.deadlinesMax` is finite. */
 function putInTransaction(
   rows: Rows,
   command: PutCommand,

@@ -1,17 +1,14 @@
 /**
  * The parts of applying an entry that depend on the features of its configuration. A new feature that changes what an
- * entry does adds a member here. `../rules.ts` chooses the members for a configuration.
+ * entry does adds a member. `../rules.ts` chooses the members for a configuration. A domain adds the types of its own
+ * members with `declare module`, and declares their newest form as its `rules`.
  */
 
 import type { CommandResult } from "../commands/command.ts";
-import type { StreamOperation } from "../../domains/streams/state/stream.ts";
-import { indexRules, type IndexRules } from "../../domains/indexes/state/strict-indexes.ts";
-import { jobRules, type JobRules } from "../../domains/jobs/state/job-rules.ts";
-import type { RowReader } from "../rows/rows.ts";
-import { runSeriesCommand } from "../../domains/series/state/series.ts";
 import { outlivesDeadline } from "./expire.ts";
 import { putProblem } from "./lease-operations.ts";
 import { remember, sweepRequests } from "./once.ts";
+import { domainTable } from "../../base/domain-tables.ts";
 
 export interface Rules {
   /** The result of an idempotent command on keys, as it is stored and returned. */
@@ -22,23 +19,24 @@ export interface Rules {
   readonly deadlinesMax: number;
   readonly outlivesDeadline: typeof outlivesDeadline;
   readonly putProblem: typeof putProblem;
-  readonly runSeriesCommand: typeof runSeriesCommand;
-  /** The operation on a stream as it is executed. */
-  readonly streamOperation: (rows: RowReader, operation: StreamOperation) => StreamOperation;
-  readonly indexes: IndexRules;
-  readonly jobs: JobRules;
 }
 
-/** The rules if every feature is in force. */
-export const newestRules: Rules = {
+export interface DeclaresRules {
+  /** The members that the domain adds to `Rules`, as they are if every feature is in force. */
+  readonly rules?: Partial<Rules>;
+}
+
+const coreRules: Partial<Rules> = {
   storedForm: (result) => result,
   remember,
   sweepRequests,
   deadlinesMax: Infinity,
   outlivesDeadline,
   putProblem,
-  runSeriesCommand,
-  streamOperation: (_, operation) => operation,
-  indexes: indexRules,
-  jobs: jobRules,
 };
+
+/** The rules if every feature is in force. */
+export const newestRules: () => Rules = domainTable(
+  (domains: readonly DeclaresRules[]) =>
+    Object.assign({}, coreRules, ...domains.map(({ rules }) => rules)) as Rules,
+);

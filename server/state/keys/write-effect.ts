@@ -46,6 +46,7 @@ import { indexListIn } from "../../domains/indexes/state/index-list.ts";
 import { checksOf } from "../../domains/indexes/state/strict-indexes.ts";
 import { isHeadKey } from "../../domains/streams/state/stream-rows.ts";
 import { indexGrowthOf } from "../../domains/indexes/state/index-growth.ts";
+import { jobsOf } from "../../domains/jobs/state/job-access.ts";
 
 /**
  * - `frees`: it makes the data smaller, or removes rows and stores little besides its idempotency key.
@@ -140,7 +141,7 @@ class Trial {
     const view = new JobView(unchangeable(rows, rules));
     const jobs = rules.jobs.hasRecords ? new JobOverlay(view.stored) : undefined;
     this.#rows = view;
-    this.#overlay = new Overlay(Object.defineProperty(view, "jobs", { value: jobs }));
+    this.#overlay = new Overlay(Object.assign(view, { tableOf: () => jobs }));
     this.#revision = state.applied.appliedIndex;
   }
 
@@ -208,7 +209,7 @@ class Trial {
   /** The sizes and the purpose of a write follow from the key form of its jobs. */
   #writeKeysOfJobs(): void {
     const [overlay, revision] = [this.#overlay, this.#revision as Index];
-    for (const [before, after] of (overlay.jobs as JobOverlay | undefined)?.changes ?? []) {
+    for (const [before, after] of (jobsOf(overlay) as JobOverlay | undefined)?.changes ?? []) {
       const isRefilled = isRefill(before, after);
       if (before && !isRefilled) overlay.remove(dueKey(before.queue, before.token));
       if (after) overlay.put(stateRowOf(dueKey(after.queue, after.token), after), revision);

@@ -4,8 +4,7 @@ import type { Index } from "../../raft/entry.ts";
 import type { Row, RowRevisions } from "../commands/row.ts";
 import type { KeyRange } from "../commands/key-range.ts";
 import type { BeforeChange, NewRow, Rows, ScanOptions, MachineRows } from "../rows/rows.ts";
-import type { JobEnd } from "../../domains/jobs/state/job-ends.ts";
-import type { QueueNews } from "../../domains/jobs/state/queue-news.ts";
+import type { Listener } from "../rows/memos.ts";
 
 /** `expire`: the row was deleted because its deadline, or that of its lease, had passed. */
 export type ChangeType = "put" | "delete" | "expire";
@@ -37,10 +36,8 @@ export interface ChangeSink {
   changed(change: RowChanged): void;
   /** This row gets a new deadline. That is no change, because its value and its revision stay. */
   touched(row: Row): void;
-  /** The entry that is being applied has ended a job. */
-  jobEnded?(queue: string, end: JobEnd): void;
-  /** The entry that is being applied has changed the records of a queue. */
-  queueChanged?(news: QueueNews): void;
+  /** The entry that is being applied has news for a listener (`Rows.tell`). */
+  tell?<News>(listener: Listener<News>, news: News): void;
   /** The entry is applied completely. Also called for entries that changed no row. */
   applied(index: Index): void;
   /** A flush of the applied entries begins. After a crash, the node may start with this state. */
@@ -108,12 +105,8 @@ export class WatchedRows implements Rows {
     this.#rows.touch(key, expiresMs);
   }
 
-  jobEnded(queue: string, end: JobEnd): void {
-    this.#sink.jobEnded?.(queue, end);
-  }
-
-  queueChanged(news: QueueNews): void {
-    this.#sink.queueChanged?.(news);
+  tell<News>(listener: Listener<News>, news: News): void {
+    this.#sink.tell?.(listener, news);
   }
 
   get leased(): Rows["leased"] {

@@ -35,7 +35,7 @@ import type { LeaseContent } from "../rows/leased-keys.ts";
 import type { Fetching, Prefetcher } from "./prefetch.ts";
 import type { RequestReader } from "./stored-requests.ts";
 import type { ReadTimer, RowState } from "../rows/rows.ts";
-import type { IndexWork } from "../../domains/indexes/state/indexed-values.ts";
+import type { Workload } from "../rows/memos.ts";
 
 /** The position of a state machine in the log. It is stored in the same SQLite transaction as the rows. */
 export interface AppliedState {
@@ -177,7 +177,7 @@ export interface StateMachine extends Prefetcher {
   /** The database has no second copies of its indexes yet, because its migration at the start has failed. */
   readonly lacksTwins: boolean;
   /** It begins at 0 again when another state is installed. */
-  readonly indexWork?: Readonly<IndexWork>;
+  readonly workload?: Readonly<Workload>;
   /** The stored requests. Valid until the next entry is applied. */
   readonly requests: RequestReader;
   /** Answers a query from the applied state. */

@@ -7,10 +7,11 @@ import { archiveMetrics } from "../../../node/standby/standby-metrics.ts";
 import { metricsText } from "../../../server/api/metrics/metrics.ts";
 import { archiveLagsOf, lagOf } from "../../../server/domains/standby/archives.ts";
 import { nodeId } from "../../../server/raft/entry.ts";
-import { frameCommand, machineNumbers } from "../../../server/state/commands/command-header.ts";
+import { frameCommand } from "../../../server/state/commands/command-header.ts";
 import {
   encodeIndexCommand,
   indexSlices,
+  indexMachineNumber,
 } from "../../../server/domains/indexes/state/field-index.ts";
 import { transactionOf } from "../../../server/state/commands/transaction.ts";
 import { utf8Bytes, withScene } from "../../storage/store-scene.ts";
@@ -148,7 +149,7 @@ test("the steps for an index are no reason for a segment, but its creation and i
     const header = { origin: nodeId(1), runId: 2, sequence: 3 };
     const entries = [...indexSlices, "create" as const, "drop" as const]
       .map((op) => encodeIndexCommand({ op, prefix: "", fields: ["a"], flat: false }))
-      .map((bytes) => scene.entry("command", frameCommand(header, bytes, machineNumbers.indexes)));
+      .map((bytes) => scene.entry("command", frameCommand(header, bytes, indexMachineNumber)));
     assert.equal(entries.map(isHousekeeping), [true, true, true, true, false, false]);
   });
 });

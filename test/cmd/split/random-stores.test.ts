@@ -7,10 +7,11 @@ import { hiddenRules } from "../../../cmd/split/hidden-rules.ts";
 import { must } from "../../../server/base/assert.ts";
 import { configuration } from "../../../server/raft/configuration.ts";
 import { index, nodeId } from "../../../server/raft/entry.ts";
-import { frameCommand, machineNumbers } from "../../../server/state/commands/command-header.ts";
+import { frameCommand } from "../../../server/state/commands/command-header.ts";
 import {
   encodeIndexCommand,
   type FieldIndexDefinition,
+  indexMachineNumber,
 } from "../../../server/domains/indexes/state/field-index.ts";
 import { indexListKey, textOf } from "../../../server/domains/indexes/state/index-rows.ts";
 import { requestKnownMs } from "../../../server/state/port/stored-requests.ts";
@@ -162,7 +163,7 @@ scopedTest("a unique index is a problem only if the split would divide its keys"
     const shard = new SourceShard();
     const command = encodeIndexCommand({ op: "create", ...definition, flat: false });
     shard.run(
-      frameCommand({ origin: nodeId(1), runId: 1, sequence: 1 }, command, machineNumbers.indexes),
+      frameCommand({ origin: nodeId(1), runId: 1, sequence: 1 }, command, indexMachineNumber),
     );
     return (await splitFiles(scope, [shard.backUp(scope)], { shards })).report.problems.join();
   };

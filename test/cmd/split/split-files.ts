@@ -26,11 +26,15 @@ import type { KeyValueStore } from "../../../storage/state/key-value-store.ts";
 import type { Scope } from "../../e2e/scope.ts";
 import { smallTree } from "../../server/domains/series/state/drawn-series.ts";
 import { driver, members, none, openedStore } from "../../storage/store-scene.ts";
+import { seriesMachineNumber } from "../../../server/domains/series/state/series-codec.ts";
+import { indexMachineNumber } from "../../../server/domains/indexes/state/field-index.ts";
 
 const clusterId = "c".repeat(32);
 
-export const framedFor = (machine: keyof typeof machineNumbers, command: Uint8Array): Uint8Array =>
-  frameCommand({ origin: nodeId(1), runId: 0, sequence: 0 }, command, machineNumbers[machine]);
+const numbers = { ...machineNumbers, series: seriesMachineNumber, indexes: indexMachineNumber };
+
+export const framedFor = (machine: keyof typeof numbers, command: Uint8Array): Uint8Array =>
+  frameCommand({ origin: nodeId(1), runId: 0, sequence: 0 }, command, numbers[machine]);
 
 const entryAfter = (applied: AppliedState, data: Uint8Array, afterMs: number): LogEntry => ({
   index: index(applied.appliedIndex + 1),

@@ -12,13 +12,12 @@ import {
   encodeOnce,
   isExpire,
 } from "../../../server/state/commands/command-codec.ts";
-import {
-  frameCommand,
-  machineNumbers,
-  type MachineNumber,
-} from "../../../server/state/commands/command-header.ts";
+import { frameCommand, type MachineNumber } from "../../../server/state/commands/command-header.ts";
 import { fingerprintBytes } from "../../../server/state/commands/command.ts";
-import { encodeIndexCommand } from "../../../server/domains/indexes/state/field-index.ts";
+import {
+  encodeIndexCommand,
+  indexMachineNumber,
+} from "../../../server/domains/indexes/state/field-index.ts";
 import { featuresOfRelease, heldReleases } from "../../../server/state/features/known-features.ts";
 import { DrawnCommands } from "../../server/domains/jobs/state/drawn-job-commands.ts";
 import { inKeyForm } from "../../server/domains/jobs/state/key-form.ts";
@@ -72,7 +71,7 @@ class DrawnLog {
       const now = { revision: this.entries.length, timeMs: this.#timeMs };
       if (kind < 4) this.#addCommand(this.#ofJobs());
       else if (kind < 9) this.#addCommand(encodeCommand(this.#others.command(now)));
-      else this.#addCommand(encodeIndexCommand(this.#others.ofIndex()), machineNumbers.indexes);
+      else this.#addCommand(encodeIndexCommand(this.#others.ofIndex()), indexMachineNumber);
     }
   }
 

@@ -68,6 +68,8 @@ export type FieldIndexCommand =
   | (FieldIndexDefinition & { readonly op: "create" | "drop" })
   | { readonly op: IndexSlice };
 
+export const indexMachineNumber = 4;
+
 const [plainVersion, strictVersion] = [1, 2];
 
 const isText = (text: unknown, bytesMax: number): text is string =>

@@ -1,7 +1,12 @@
 /** Executes the commands for indexes of values. */
 
 import type { CommandResult } from "../../../state/commands/command.ts";
-import type { FieldIndexCommand, FieldIndexDefinition } from "./field-index.ts";
+import {
+  type FieldIndexCommand,
+  type FieldIndexDefinition,
+  indexMachineNumber,
+  decodeIndexCommand,
+} from "./field-index.ts";
 import {
   changeIndex,
   exceededLimit,
@@ -10,19 +15,56 @@ import {
   putIndexList,
 } from "./index-list.ts";
 import { progressIn, putProgress, type IndexWrite } from "./index-rows.ts";
-import type { IndexedWrite } from "./indexed-values.ts";
 import { slices } from "./slices.ts";
+import { effectOfDeletion, type Machine } from "../../../state/declared/machine.ts";
+import { workloadOf } from "../../../state/rows/memos.ts";
+import type { IndexRules } from "./strict-indexes.ts";
+import { decodeOnce, isOnce, refused } from "../../../state/commands/command-codec.ts";
+import { commandHeaderBytes } from "../../../state/commands/command-header.ts";
+import { NewerEntry } from "../../../state/features/newer-entry.ts";
+import { executeOnce } from "../../../state/keys/once.ts";
+import { addsData } from "../../../state/keys/write-effect.ts";
+import { newestRules } from "../../../state/keys/newest-rules.ts";
+
+export const indexMachine: Machine = {
+  number: indexMachineNumber,
+  execute({ rows, requests }, { data, index, timeMs }, rules) {
+    const command = decodeIndexCommand(data, commandHeaderBytes);
+    if (command === "newer") throw new NewerEntry(index);
+    if (command === "invalid") return refused("command for an index");
+    rows.timeMs = timeMs;
+    const run = () => runIndexCommand({ rows, revision: index }, command, rules.indexes);
+    const whole = decodeOnce(data, commandHeaderBytes, () => command);
+    if (whole.op === "refused") return whole;
+    return whole.op === "once"
+      ? executeOnce(requests, whole, { index, timeMs, rules: newestRules(), run })
+      : run();
+  },
+  isNewer: (data, start) => decodeIndexCommand(data, start) === "newer",
+  effectOf(_, commands) {
+    const adds = commands
+      .map((bytes) => decodeIndexCommand(bytes, 0))
+      .some(
+        (command) =>
+          typeof command === "string" || command.op === "create" || command.op === "build",
+      );
+    return adds ? addsData : { ...effectOfDeletion(commands), purpose: "frees" };
+  },
+  isRepeatable: (command) => isOnce(command, 0),
+  describe: () => ({ operation: "index", keys: [] }),
+  isBackground: true,
+};
 
 /** Returns the result of an empty transaction. `succeeded` is false if a create has added no index, or a drop has found none. */
-export function runIndexCommand(
+function runIndexCommand(
   write: IndexWrite,
   command: FieldIndexCommand,
-  { work, rules }: Pick<IndexedWrite, "work" | "rules">,
+  rules: IndexRules,
 ): CommandResult {
   let succeeded = true;
   if (command.op === "create") succeeded = create(write, command);
   else if (command.op === "drop") succeeded = drop(write, command);
-  else work.rows += slices[command.op](write, rules);
+  else workloadOf(write.rows).rows += slices[command.op](write, rules);
   return { op: "transaction", succeeded, results: [], revision: write.revision };
 }
 

@@ -25,7 +25,7 @@ import { RowsLayer } from "../../../state/rows/rows-layer.ts";
 import type { NewRow, Rows, ValueChecks } from "../../../state/rows/rows.ts";
 import type { JsonObject } from "./field-encoding.ts";
 import { fieldsOf, IndexEntries } from "./index-entries.ts";
-import { covers, type FieldIndex } from "./index-list.ts";
+import { covers, type FieldIndex, indexListIn } from "./index-list.ts";
 import type { IndexWrite } from "./index-rows.ts";
 import { addRemovedKeys } from "./removed-keys.ts";
 import { buildBytesMax, extraEntriesIn, extraEntriesMax, sliceKeys } from "./slices.ts";
@@ -36,26 +36,30 @@ import {
   isIndexed,
   type IndexRules,
 } from "./strict-indexes.ts";
-
-/** Counts the work for indexes since a state was opened. It paces the node, and is no part of the state. */
-export class IndexWork {
-  /** About the rows of indexes that were changed. */
-  rows = 0;
-  /**
-   * The keys that were created under the prefix of an index, once for each such index. Slices may have to visit them.
-   * During a build, a large value counts as several keys, because bytes limit a build slice too. So does a long array.
-   */
-  newKeys = 0;
-}
+import { workloadOf, type Workload } from "../../../state/rows/memos.ts";
+import type { OpenLayer } from "../../../state/keys/execute.ts";
 
 export interface IndexedWrite extends IndexWrite {
   readonly indexes: readonly FieldIndex[];
-  readonly work: IndexWork;
+  readonly work: Workload;
   readonly rules: IndexRules;
 }
 
+export const indexLayer: OpenLayer = (watched, { entry, rules }, rows) => {
+  const { indexes } = indexListIn(rows);
+  if (indexes.length === 0) return null;
+  const work = workloadOf(rows);
+  return new IndexedValues(watched, {
+    rows,
+    revision: entry.index,
+    indexes,
+    work,
+    rules: rules.indexes,
+  });
+};
+
 /** The rows of one command for keys, which keep the indexes. Call `finish` after the last change. */
-export class IndexedValues extends RowsLayer {
+class IndexedValues extends RowsLayer {
   readonly #write: IndexedWrite;
   readonly #checks: ValueChecks | undefined;
   readonly #entries = new Map<number, IndexEntries>();
@@ -75,15 +79,15 @@ export class IndexedValues extends RowsLayer {
     const before = super.put(row, revision);
     let object: JsonObject | null | undefined;
     for (const fieldIndex of this.#write.indexes) {
+      // Slices may have to visit a new key. Bytes limit a build slice too, and so do long arrays.
       if (before === null && row.key.startsWith(fieldIndex.prefix))
-        this.#write.work.newKeys += fieldIndex.isReady
-          ? 1
-          : 1 + (sliceKeys * row.value.byteLength) / buildBytesMax;
+        this.#write.work.slices +=
+          1 / sliceKeys + (fieldIndex.isReady ? 0 : row.value.byteLength / buildBytesMax);
       if (!covers(fieldIndex, row.key)) continue;
       if (object === undefined) object = this.#write.rules.objectIn(row.value);
       const fields = fieldsOf(fieldIndex, object);
       if (before === null && fieldIndex.isStrict)
-        this.#write.work.newKeys += (sliceKeys * extraEntriesIn(fields)) / extraEntriesMax;
+        this.#write.work.slices += extraEntriesIn(fields) / extraEntriesMax;
       if (!isIndexed(this.#write.rows, fieldIndex, row.key)) continue;
       const hasChanged = this.#entriesOf(fieldIndex.id).set(row.key, fields);
       if (hasChanged) this.#removeDeadHolders(fieldIndex, object);

@@ -4,7 +4,7 @@
  */
 
 import { must } from "../../../base/assert.ts";
-import type { QueueEnds } from "./queued-removals.ts";
+import { type QueueEnds, QueuedRemovals } from "./queued-removals.ts";
 import type { RowReader } from "../../../state/rows/rows.ts";
 import { putText, textOf, type IndexWrite } from "./index-rows.ts";
 
@@ -29,7 +29,7 @@ export function hasRemovedKeys(rows: RowReader): boolean {
 /** If false, each entry of the index leads to an existing key. Replicas can differ in the result, so only queries may use it. */
 export function mayHaveDeadEntries(rows: RowReader, id: number): boolean {
   const [first, end] = queueEndsIn(rows);
-  return first < end && rows.queuedRemovals?.excludes(id, first) !== true;
+  return first < end && rows.memos?.of(QueuedRemovals).excludes(id, first) !== true;
 }
 
 /** `ids` names each index that covers one of the keys. */
@@ -43,7 +43,7 @@ export function addRemovedKeys(
   for (let at = 0; at < keys.length; at += partKeysMax)
     putText(write, partKey(next++), keys.slice(at, at + partKeysMax).join("\0"));
   putText(write, removedQueueKey, JSON.stringify([first, next]));
-  write.rows.queuedRemovals?.note([first, end], next, ids);
+  write.rows.memos?.of(QueuedRemovals).note([first, end], next, ids);
 }
 
 /** The keys of each part, the oldest part first. */

@@ -3,7 +3,7 @@
  * A slice without work changes nothing. Each slice returns about the number of rows that it has visited.
  */
 
-import { arrayFieldOf, type IndexSlice } from "./field-index.ts";
+import { arrayFieldOf, type IndexSlice, indexSlices } from "./field-index.ts";
 import {
   afterKey,
   afterPrefix,
@@ -42,16 +42,16 @@ export const extraEntriesMax = 4 * sliceKeys;
 export const extraEntriesIn = (fields: string | null): number =>
   Math.max(0, entriesIn(fields).length - 1);
 
-/** The slices that have work. */
-export function dueSlices(rows: RowReader): IndexSlice[] {
-  const { lastId, dropped } = indexListIn(rows);
-  const due: IndexSlice[] = [];
-  if (lastId > 0 && hasRemovedKeys(rows)) due.push("sweep");
-  if (dropped.length > 0) due.push("clear");
-  if (nextToBuild(rows) !== undefined) due.push("build");
-  if (resumable(rows).length > 0) due.push("resume");
-  return due;
-}
+/** Whether a slice has work. */
+export const isDue: Readonly<Record<IndexSlice, (rows: RowReader) => boolean>> = {
+  sweep: (rows) => indexListIn(rows).lastId > 0 && hasRemovedKeys(rows),
+  clear: (rows) => indexListIn(rows).dropped.length > 0,
+  build: (rows) => nextToBuild(rows) !== undefined,
+  resume: (rows) => resumable(rows).length > 0,
+};
+
+export const dueSlices = (rows: RowReader): IndexSlice[] =>
+  indexSlices.filter((slice) => isDue[slice](rows));
 
 /** The keys that block a build. */
 export const blockersOf = ({ blocked }: FieldIndex): string[] =>

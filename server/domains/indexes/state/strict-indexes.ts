@@ -257,3 +257,9 @@ function jobValueKeysIn(changes: ValueChanges): string[] {
   }
   return keys;
 }
+
+declare module "../../../state/keys/newest-rules.ts" {
+  interface Rules {
+    readonly indexes: IndexRules;
+  }
+}

@@ -36,7 +36,7 @@ import type { Rows } from "../../../state/rows/rows.ts";
 import { isApart, isApartIfSuspended, rejoin } from "./job-groups.ts";
 import { jobAt, type Job } from "./job-record.ts";
 import { fieldsOf, hasBegun } from "./job-state.ts";
-import type { Jobs } from "./job-table.ts";
+import { type Jobs, jobsIn } from "./job-access.ts";
 import {
   firstIdIn,
   hasIdUntil,
@@ -105,7 +105,7 @@ function sequenceOf(jobs: JobReader, job: Job): Job[] {
 export function dropEarlierProgress(rows: Rows, job: Job): void {
   const key = progressPrefix(job.queue) + (job.state.id ?? job.id);
   if (rows.get(key)?.contentType !== progressType) return;
-  if (!sequenceOf(rows.jobs as Jobs, job).some(({ state }) => hasBegun(state))) rows.remove(key);
+  if (!sequenceOf(jobsIn(rows), job).some(({ state }) => hasBegun(state))) rows.remove(key);
 }
 
 /** Every other suspension has a deadline or a `wakeAt`. */
@@ -151,7 +151,7 @@ export const hasMark = ({ state, stateBytes }: Pick<Job, "state" | "stateBytes">
 
 /** Rule 4. Whether a retry must not move this failed job back to `queue`. Jobs that 2.0.0 has outdated have no mark. */
 export function isOutdated(rows: Rows, job: Job, queue: string): boolean {
-  const jobs = rows.jobs as Jobs;
+  const jobs = jobsIn(rows);
   if (!hasIdUntil(job)) return hasMark(job) || hasDebouncedForm(jobs, { ...job, queue });
   if (!isDebounced(job)) return false;
   if (hasMark(job) || hasPlainSuccessor(rows, job, queue)) return true;
@@ -164,7 +164,7 @@ export function isOutdated(rows: Rows, job: Job, queue: string): boolean {
 
 /** Rule 5. Whether a plain job with the id of a failed job is in `queue`, or has ended after the failure. */
 function hasPlainSuccessor(rows: Rows, failed: Job, queue: string): boolean {
-  const [jobs, id] = [rows.jobs as Jobs, failed.state.id ?? failed.id];
+  const [jobs, id] = [jobsIn(rows), failed.state.id ?? failed.id];
   if (plainJobOf(jobs, queue, id) !== null) return true;
   const end = plainJobOf(jobs, failed.queue, id) ?? rows.revisions(jobDoneKey(queue, idInKeys(id)));
   return end !== null && end.createRevision > failed.createRevision;
@@ -224,7 +224,7 @@ export class DebouncedJobs implements DebounceUpkeep {
 
   /** Rule 4. */
   outdate(rows: Rows, revision: Index): void {
-    const jobs = rows.jobs as Jobs;
+    const jobs = jobsIn(rows);
     for (const plain of this.#left.splice(0)) {
       const other = jobOfOtherForm(jobs, plain);
       if (other !== null) this.#changedId(other).hasEnded ||= hasBegun(plain.state);

@@ -5,6 +5,7 @@
 
 import { isOfQueue, jobOfKey, jobValueKey } from "./job-rows.ts";
 import type { TransactionOperation } from "../../../state/commands/transaction.ts";
+import type { Rows } from "../../../state/rows/rows.ts";
 
 export type JobEnd = "finished" | "failed";
 export type JobEndCounts = Record<JobEnd, number>;
@@ -15,7 +16,7 @@ const queuesMax = 100;
 export class JobEndTally {
   #counts = new Map<string, JobEndCounts>();
 
-  add(queue: string, end: JobEnd): void {
+  hear({ queue, end }: { readonly queue: string; readonly end: JobEnd }): void {
     const name = this.#counts.size < queuesMax || this.#counts.has(queue) ? queue : "";
     const counts = this.#counts.get(name) ?? { finished: 0, failed: 0 };
     counts[end]++;
@@ -28,6 +29,10 @@ export class JobEndTally {
     this.#counts = new Map();
     return counts;
   }
+}
+
+export function countEnd(rows: Rows, queue: string, end: JobEnd): void {
+  rows.tell?.(JobEndTally, { queue, end });
 }
 
 /** The queue in which these operations let a job fail, or null. Nodes of all versions write them as `lastMoveOf` does. */

@@ -35,7 +35,7 @@ import type { Row } from "../../../state/commands/row.ts";
 import type { RowReader, Rows } from "../../../state/rows/rows.ts";
 import { jobAt, movedJob, type Job } from "./job-record.ts";
 import { jobStateIn } from "./job-state.ts";
-import type { Jobs } from "./job-table.ts";
+import type { Jobs } from "./job-access.ts";
 
 export const jobGroupPrefix = "\0group/";
 

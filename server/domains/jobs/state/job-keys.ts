@@ -14,7 +14,7 @@
 import type { Index } from "../../../raft/entry.ts";
 import { dueKey, jobOfKey, jobOfValueKey, jobValueKey, mayBeOfJob, tokenOf } from "./job-rows.ts";
 import type { Row, RowRevisions } from "../../../state/commands/row.ts";
-import type { NewRow, Rows } from "../../../state/rows/rows.ts";
+import type { NewRow, Rows, Table } from "../../../state/rows/rows.ts";
 import { jobHistoryKey } from "./job-history.ts";
 import { isJobState, jobInKeys } from "./job-migration.ts";
 import { JobObservers } from "./job-observers.ts";
@@ -30,6 +30,7 @@ import type { RecordRules } from "./job-rules.ts";
 import { jobStateIn } from "./job-state.ts";
 import { JobTable } from "./job-table.ts";
 import { JobView, stateRowOf } from "./job-view.ts";
+import { jobTableName } from "./job-access.ts";
 
 export interface JobEntry {
   readonly revision: Index;
@@ -70,9 +71,13 @@ export class JobKeys extends JobView {
   }
 
   /** An operation on jobs must not find a job whose state an earlier operation has deleted. */
-  override get jobs(): JobTable {
+  get jobs(): JobTable {
     this.#removeLeaving();
     return this.#open.table;
+  }
+
+  override tableOf(name: symbol): Table | undefined {
+    return name === jobTableName ? this.jobs : super.tableOf(name);
   }
 
   override get stored(): JobTable {

@@ -76,20 +76,19 @@ import {
   triedState,
   untriedState,
 } from "./job-state.ts";
-import type { Jobs } from "./job-table.ts";
+import { jobsIn } from "./job-access.ts";
 import { deferReport } from "./late-ends.ts";
 import { hasIdUntil, holdsIdOf, idToAdd, isDebounced, stemOfId } from "./reused-ids.ts";
 import { appendLine, endOfPages, lineOf, removePages, StepPages } from "./step-pages.ts";
 import { endWithResult, reportToParent } from "./step-records.ts";
 import { isLeased, revokeEndedLeases } from "./taken-jobs.ts";
+import { countEnd } from "./job-ends.ts";
 
 /** The rows on which an operation on jobs runs, and the revision of its changes. Successive operations on jobs in a transaction share this object. */
 export interface JobScope {
   readonly rows: Rows;
   readonly revision: Index;
 }
-
-const jobsIn = (rows: Rows): Jobs => must(rows.jobs, "an entry with jobs has their table") as Jobs;
 
 export function runJobOperation(
   scope: JobScope,
@@ -189,7 +188,7 @@ function finishJob(
   jobsIn(rows).change(job, null);
   const { id, state, stateBytes } = job;
   if (state.isTaken !== true) return true;
-  rows.jobEnded?.(queue, "finished");
+  countEnd(rows, queue, "finished");
   const { parent, keepResultMs = 0 } = state;
   if (parent && !deferReport(rows, { queue, id, state: stateBytes, result }, revision))
     reportToParent(rows, parent, { end: endWithResult(result), revision });
@@ -434,7 +433,7 @@ function moveJob(
   const wanted = destinationOf(job, operation, { logMs: rows.timeMs, wallMs });
   const to = apartIfSuspended(unlessRejected(rows, job, wanted), job, move);
   const hasFailed = "keys" in to || to.queue !== queue;
-  if (hasFailed) rows.jobEnded?.(queue, "failed");
+  if (hasFailed) countEnd(rows, queue, "failed");
   if ("keys" in to) {
     failIntoKeys(scope, job, to);
     return { op, isMoved: true, token: null };

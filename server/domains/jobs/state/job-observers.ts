@@ -5,7 +5,7 @@ import type { Row } from "../../../state/commands/row.ts";
 import type { Rows } from "../../../state/rows/rows.ts";
 import type { DebounceUpkeep } from "./debounced-jobs.ts";
 import { rejoin } from "./job-groups.ts";
-import type { Jobs } from "./job-table.ts";
+import type { Jobs } from "./job-access.ts";
 import { DormantSchedules } from "./dormant-schedules.ts";
 import { endOutputs } from "./job-outputs.ts";
 import type { Job } from "./job-record.ts";

@@ -25,7 +25,7 @@ import { resultOf, runOnStream } from "../../streams/state/stream-operation.ts";
 import { endOfOutput, ownerOfJob } from "../../streams/state/stream-owner.ts";
 import { headKey, headOf, type StreamHead } from "../../streams/state/stream-rows.ts";
 import { jobAt, type Job } from "./job-record.ts";
-import type { Jobs } from "./job-table.ts";
+import { type Jobs, jobsOf } from "./job-access.ts";
 
 export interface TokenOfQueue {
   readonly queue: string;
@@ -52,7 +52,7 @@ export function restartOutput(
   operation: StreamOperation,
   { named, revision }: { readonly named: TokenOfQueue | null; readonly revision: Index },
 ): StreamResult | Failed {
-  const [{ key: name, owner: step }, jobs] = [operation, rows.jobs as Jobs | undefined];
+  const [{ key: name, owner: step }, jobs] = [operation, jobsOf(rows)];
   const job = named && jobs?.withToken(named.queue, named.token);
   if (!job) return step === null ? resultOf(null) : runOnStream(rows, operation, revision);
   const result = runOnStream(rows, { ...operation, owner: labelOf(job) + (step ?? "") }, revision);

@@ -5,7 +5,7 @@ import { dueKey, jobValueKey } from "./job-rows.ts";
 import type { Row } from "../../../state/commands/row.ts";
 import type { TokenRange } from "./job-order.ts";
 import { isRefill, recordKeyOf, refilledJob, type Job, type QueuedJob } from "./job-record.ts";
-import type { Jobs } from "./job-table.ts";
+import type { Jobs } from "./job-access.ts";
 import { stemStart } from "./reused-ids.ts";
 import type { JobReader } from "./stored-jobs.ts";
 

@@ -1,6 +1,5 @@
 /** The members of `Rules` that concern jobs (`server/state/keys/newest-rules.ts`). */
 
-import type { Index } from "../../../raft/entry.ts";
 import type { JobOperation } from "../../../state/commands/transaction.ts";
 import type { Rows } from "../../../state/rows/rows.ts";
 import {
@@ -13,15 +12,13 @@ import {
 import { JobKeys, type JobEntry } from "./job-keys.ts";
 import { jobWithToken, runJobOperation, type JobScope } from "./job-moves.ts";
 import { jobOfOtherForm } from "./reused-ids.ts";
-
-/** The rows of an entry that may change jobs. Call `finish` after the last change. */
-export interface JobLayer extends Rows {
-  finish(revision: Index): void;
-}
+import type { EntryLayer, OpenLayer } from "../../../state/keys/execute.ts";
+import type { Command } from "../../../state/commands/command.ts";
+import { mayBeOfJob } from "./job-rows.ts";
 
 export interface JobRules {
   /** Null if jobs are plain keys. */
-  readonly layerOf: (rows: Rows, entry: JobEntry) => JobLayer | null;
+  readonly layerOf: (rows: Rows, entry: JobEntry) => EntryLayer | null;
   readonly run: (scope: JobScope, operation: JobOperation) => ReturnType<typeof runJobOperation>;
   readonly hasToken: (rows: Rows, queue: string, token: string) => boolean;
   /** A transaction finishes jobs before it adds others, so that a job can pass its id to its successor. */
@@ -57,3 +54,17 @@ export const jobRules: JobRules = jobRulesOfRecords({
   debounceUpkeep: () => new DebouncedJobs(),
   reopensOutputs: true,
 });
+
+export const jobLayer: OpenLayer = (rows, { command, entry, rules }, unwatched) =>
+  mayChangeJobs(command) ? rules.jobs.layerOf(rows, { revision: entry.index, unwatched }) : null;
+
+function mayChangeJobs(command: Command): boolean {
+  const plain = command.op === "once" ? command.command : command;
+  return (plain.op !== "put" && plain.op !== "delete") || mayBeOfJob(plain.key);
+}
+
+declare module "../../../state/keys/newest-rules.ts" {
+  interface Rules {
+    readonly jobs: JobRules;
+  }
+}

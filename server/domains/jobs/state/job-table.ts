@@ -28,8 +28,8 @@ import {
   tokenOf,
 } from "./job-rows.ts";
 import { noBytes, type Row } from "../../../state/commands/row.ts";
-import type { QueueNews } from "./queue-news.ts";
-import type { JobsOfRows, Rows } from "../../../state/rows/rows.ts";
+import { type QueueNews, QueueListeners } from "./queue-news.ts";
+import type { Rows } from "../../../state/rows/rows.ts";
 import { JobGroups, laneOfState } from "./job-groups.ts";
 import { isJobState, migrationKey, migrationRow, nextSlice, sliceLimits } from "./job-migration.ts";
 import { JobOverlay } from "./job-overlay.ts";
@@ -43,18 +43,8 @@ import {
   type Job,
 } from "./job-record.ts";
 import { stemStart } from "./reused-ids.ts";
-import { StoredJobs, type JobReader } from "./stored-jobs.ts";
-
-export interface Jobs extends JobReader, JobsOfRows {
-  /** Adds, moves or removes a job. `before` is the job as it is stored. */
-  change(before: Job | null, after: Job | null): void;
-  /** Makes the next jobs of groups due before the end of the entry, and returns their tokens. */
-  releaseJobGroups(): readonly string[];
-  /** The jobs that the running transaction has removed. Only one with several operations knows them. */
-  readonly removed: readonly Job[];
-  /** Executes a slice of the migration. */
-  migrate(): void;
-}
+import { StoredJobs } from "./stored-jobs.ts";
+import type { Jobs } from "./job-access.ts";
 
 export interface JobObserver {
   /** Call it before the change. */
@@ -189,7 +179,7 @@ export class JobTable extends StoredJobs implements Jobs {
       const key = order.isEmpty === news.wasEmpty ? null : queueListKey(queue);
       if (key !== null && order.isEmpty) rows.remove(key);
       else if (key !== null) rows.put({ key, value: noBytes, contentType: null }, revision);
-      rows.queueChanged?.(news);
+      rows.tell?.(QueueListeners, news);
     }
   }
 }

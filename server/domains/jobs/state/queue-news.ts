@@ -37,7 +37,7 @@ export class QueueListeners {
     return listen(this.#ofJobs, `${queue}\0${id}`, listener);
   }
 
-  tell(news: QueueNews): void {
+  hear(news: QueueNews): void {
     for (const listener of this.#ofQueues.get(news.queue) ?? []) listener(news);
     if (this.#ofJobs.size === 0) return;
     for (const id of news.left)

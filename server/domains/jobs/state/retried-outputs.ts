@@ -22,7 +22,7 @@ import {
 } from "../../streams/state/stream-rows.ts";
 import { labelOf, openOutput } from "./job-outputs.ts";
 import type { Job } from "./job-record.ts";
-import type { Jobs } from "./job-table.ts";
+import type { Jobs } from "./job-access.ts";
 
 /** `owner` is the label of the job. */
 interface OutputTerms extends Pick<StreamHead, "id" | "type" | "idleMs" | "keepMs" | "owner"> {

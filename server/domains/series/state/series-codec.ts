@@ -52,6 +52,8 @@ const headBytes = 2 + int64Bytes + 3;
 /** Flags, a time and the five numbers of a bucket. */
 const valueBytesMax = 1 + 6 * int64Bytes;
 
+export const seriesMachineNumber = 2;
+
 const encoder = new TextEncoder();
 
 export function encodeSeriesCommand(

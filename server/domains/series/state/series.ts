@@ -93,3 +93,9 @@ export function deleteMerged(
   const more = deleted < found.length || found.length === expiredPerEntry;
   return { result: { op: "series", deleted, more, revision }, names };
 }
+
+declare module "../../../state/keys/newest-rules.ts" {
+  interface Rules {
+    readonly runSeriesCommand: typeof runSeriesCommand;
+  }
+}

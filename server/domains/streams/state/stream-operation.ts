@@ -13,7 +13,7 @@ import {
   type StreamOperation,
   type StreamResult,
 } from "./stream.ts";
-import type { Rows } from "../../../state/rows/rows.ts";
+import type { Rows, RowReader } from "../../../state/rows/rows.ts";
 import { partsOf } from "./append-parts.ts";
 import {
   defaultStreamType,
@@ -28,6 +28,7 @@ import {
 } from "./stream-rows.ts";
 import { isOwnerOfStep, mayRestart } from "./stream-owner.ts";
 import { sweepLater } from "./stream-sweep.ts";
+import type { Rules } from "../../../state/keys/newest-rules.ts";
 
 /** A stream that trims its messages remembers an idle producer for at least this time. */
 const producerKeptMs = 7 * 86_400_000;
@@ -237,3 +238,14 @@ function obstacleOf(
     (value.length > 0 ? offset.start === tail.start && offset.at > tail.at : isAt(offset, tail));
   return fits ? null : rejected("streamMoved", name, tail.start, tail.at);
 }
+
+declare module "../../../state/keys/newest-rules.ts" {
+  interface Rules {
+    /** The operation on a stream as it is executed. */
+    readonly streamOperation: (rows: RowReader, operation: StreamOperation) => StreamOperation;
+  }
+}
+
+export const streamRules: Pick<Rules, "streamOperation"> = {
+  streamOperation: (_, operation) => operation,
+};

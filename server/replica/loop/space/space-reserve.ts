@@ -31,7 +31,7 @@ import { chainLinkIn } from "../../../state/commands/command-codec.ts";
 import { machineNumbers, type MachineNumber } from "../../../state/commands/command-header.ts";
 import type { StateMachine } from "../../../state/port/port.ts";
 import type { EffectState, WriteEffect, WritePurpose } from "../../../state/keys/write-effect.ts";
-import { machines } from "../../../state/machines.ts";
+import { machineOf } from "../../../state/machines.ts";
 
 export interface Shortage {
   readonly reserveBytes: number;
@@ -102,7 +102,7 @@ export class SpaceReserve {
     const flight: InFlight = { lastIndex, keys: [], heldBytes: 0, growthBytes: 0 };
     let isAlone = this.#state.applied.appliedIndex >= lastIndex;
     const accepted = requestsIn(writes).flatMap(({ machineNumber, commands, isWhole }) => {
-      const effect = isWhole ? machines[machineNumber].effectOf(this.#state, commands) : null;
+      const effect = isWhole ? machineOf(machineNumber).effectOf(this.#state, commands) : null;
       const isAccepted = effect !== null && this.#take(effect, shortage, { flight, isAlone });
       if (isAccepted) isAlone = false;
       return commands.map(() => isAccepted);

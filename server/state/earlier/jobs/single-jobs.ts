@@ -27,6 +27,7 @@ import { keptMsOf } from "../../../domains/jobs/state/job-state.ts";
 import type { JobOrdinals } from "./job-ordinals.ts";
 import { endWithResult, reportToParent } from "../../../domains/jobs/state/step-records.ts";
 import type { Rows } from "../../rows/rows.ts";
+import { countEnd } from "../../../domains/jobs/state/job-ends.ts";
 
 const json = "application/json";
 
@@ -70,7 +71,7 @@ export function finishJob(
   removeState(rows, parts ? queued(queue, parts) : undefined, row.key);
   rows.remove(jobValueKey(queue, id));
   const state = rules.stateIn(row.value);
-  if (state.isTaken === true) rows.jobEnded?.(queue, "finished");
+  if (state.isTaken === true) countEnd(rows, queue, "finished");
   if (state.parent !== undefined && state.isTaken === true)
     reportToParent(rows, state.parent, { end: endWithResult(result), revision });
   const keptMs = keptMsOf(state);

@@ -10,11 +10,11 @@ import { defaultLimits } from "../../../../server/limits.ts";
 import type { Replica } from "../../../../server/replica/loop/replica.ts";
 import { SharedResources } from "../../../../server/replica/sharing/shared-resources.ts";
 import { encodeCommand } from "../../../../server/state/commands/command-codec.ts";
+import type { MachineNumber } from "../../../../server/state/commands/command-header.ts";
 import {
-  machineNumbers,
-  type MachineNumber,
-} from "../../../../server/state/commands/command-header.ts";
-import { encodeIndexCommand } from "../../../../server/domains/indexes/state/field-index.ts";
+  encodeIndexCommand,
+  indexMachineNumber,
+} from "../../../../server/domains/indexes/state/field-index.ts";
 import { afterEveryKey, prefixRange } from "../../../../server/state/commands/key-range.ts";
 import { transactionOf } from "../../../../server/state/commands/transaction.ts";
 import { progressIn } from "../../../../server/domains/indexes/state/index-rows.ts";
@@ -86,7 +86,7 @@ class Cluster extends SimulatedNodes {
   change(op: "create" | "drop", field = "a"): void {
     this.#write(
       encodeIndexCommand({ op, prefix: "k", fields: [field], flat: false }),
-      machineNumbers.indexes,
+      indexMachineNumber,
     );
   }
 
@@ -215,7 +215,7 @@ function slowBuilds(groupCount: number, sliceMs: number) {
     const { machine } = group.leading;
     const apply = machine.apply.bind(machine);
     machine.apply = (entry) => {
-      if (entry.data[0] === machineNumbers.indexes) {
+      if (entry.data[0] === indexMachineNumber) {
         slices.push({ startMs: time.nowMs, group });
         time.nowMs += sliceMs;
       }

@@ -220,7 +220,8 @@ test("each job that finishes or fails counts once", async () => {
 test("the counters of many queues have a limited number of series", async () => {
   const scene = new Monitored();
   for (const survey of [1, 2]) {
-    for (let at = 0; at < 150; at++) scene.store.jobEnds?.add(`${survey}-${at}`, "finished");
+    for (let at = 0; at < 150; at++)
+      scene.store.jobEnds?.hear({ queue: `${survey}-${at}`, end: "finished" });
     const { ended } = await scene.monitor.scrape();
     const total = ended.reduce((sum, { finished }) => sum + finished, 0);
     assert.equal([ended.length, total], [namedQueuesMax + 1, survey * 150]);

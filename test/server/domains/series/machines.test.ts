@@ -4,20 +4,17 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { encodeCommand } from "../../../../server/state/commands/command-codec.ts";
 import { automaticFeatures } from "../../../../server/state/features/known-features.ts";
-import {
-  frameCommand,
-  machineIn,
-  machineNumbers,
-} from "../../../../server/state/commands/command-header.ts";
+import { frameCommand, machineIn } from "../../../../server/state/commands/command-header.ts";
 import {
   decodeSeriesCommand,
   encodeSeriesCommand,
+  seriesMachineNumber,
 } from "../../../../server/domains/series/state/series-codec.ts";
 import {
   bucketOf,
   type SeriesCommand,
 } from "../../../../server/domains/series/state/series-command.ts";
-import { machines } from "../../../../server/state/machines.ts";
+import { machineOf } from "../../../../server/state/machines.ts";
 import { levelsKey } from "../../../../server/domains/series/state/series-levels.ts";
 import { nodeId } from "../../../../server/raft/entry.ts";
 import { SimulatedNodes } from "../../nodes-scene.ts";
@@ -48,16 +45,16 @@ test("commands for series survive their encoding", () => {
 });
 
 test("the machines know which commands take room and which can be repeated", () => {
-  const { series } = machineNumbers;
+  const series = seriesMachineNumber;
   const bytes = commands.map(encodeSeriesCommand);
   const purposes = bytes.map(
-    (each) => machines[series].effectOf(new TestMachine(), [each]).purpose,
+    (each) => machineOf(series).effectOf(new TestMachine(), [each]).purpose,
   );
   assert.equal(purposes, ["neutral", "adds", "adds"]);
-  assert.equal(bytes.map(machines[series].isRepeatable), [true, true, false]);
+  assert.equal(bytes.map(machineOf(series).isRepeatable), [true, true, false]);
   assert.equal(
     [bytes[1], Uint8Array.of(0x93, 99, 0xc0, 0xc0)].map((each) =>
-      machines[series].isNewer(each as Uint8Array, 0),
+      machineOf(series).isNewer(each as Uint8Array, 0),
     ),
     [false, true],
   );
@@ -67,7 +64,7 @@ test("the number of the machine is the first byte of a command in the log", () =
   const header = { origin: nodeId(1), runId: 2, sequence: 3 };
   const remove = encodeCommand({ op: "delete", key: "k" });
   assert.is(frameCommand(header, remove)[0], 1);
-  assert.is(machineIn(frameCommand(header, new Uint8Array(), machineNumbers.series)), 2);
+  assert.is(machineIn(frameCommand(header, new Uint8Array(), seriesMachineNumber)), 2);
 });
 
 const one = [{ name: "a", timeMs: null, isCount: false, bucket: bucketOf(2) }];

@@ -4,13 +4,11 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { nodeId } from "../../../../../server/raft/entry.ts";
 import { needsOf } from "../../../../../server/replica/requests/read-slice.ts";
-import {
-  frameCommand,
-  machineNumbers,
-} from "../../../../../server/state/commands/command-header.ts";
+import { frameCommand } from "../../../../../server/state/commands/command-header.ts";
 import {
   encodeIndexCommand,
   type FieldIndexCommand,
+  indexMachineNumber,
 } from "../../../../../server/domains/indexes/state/field-index.ts";
 import { keyBytesMax } from "../../../../../server/state/commands/row.ts";
 import { entryRange } from "../../../../../server/domains/indexes/state/index-view.ts";
@@ -26,7 +24,7 @@ import {
 
 function apply(scene: Scene, command: FieldIndexCommand): void {
   const header = { origin: nodeId(1), runId: 2, sequence: 3 };
-  const data = frameCommand(header, encodeIndexCommand(command), machineNumbers.indexes);
+  const data = frameCommand(header, encodeIndexCommand(command), indexMachineNumber);
   scene.store.apply(scene.entry("command", data));
 }
 

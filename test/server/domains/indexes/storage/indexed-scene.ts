@@ -2,15 +2,13 @@
 
 import { must } from "../../../../../server/base/assert.ts";
 import { nodeId } from "../../../../../server/raft/entry.ts";
-import {
-  frameCommand,
-  machineNumbers,
-} from "../../../../../server/state/commands/command-header.ts";
+import { frameCommand } from "../../../../../server/state/commands/command-header.ts";
 import type { Command } from "../../../../../server/state/commands/command.ts";
 import {
   encodeIndexCommand,
   type FieldIndexCommand,
   type FieldIndexDefinition,
+  indexMachineNumber,
 } from "../../../../../server/domains/indexes/state/field-index.ts";
 import { prefixRange } from "../../../../../server/state/commands/key-range.ts";
 import {
@@ -30,7 +28,7 @@ import { utf8Bytes, type Scene } from "../../../../storage/store-scene.ts";
 /** Returns whether the command has succeeded. */
 export function doForIndex(scene: Scene, command: FieldIndexCommand, timeMs = 0): boolean {
   const header = { origin: nodeId(1), runId: 2, sequence: 3 };
-  const data = frameCommand(header, encodeIndexCommand(command), machineNumbers.indexes);
+  const data = frameCommand(header, encodeIndexCommand(command), indexMachineNumber);
   const result = scene.store.apply({ ...scene.entry("command", data), timeMs });
   return result?.op === "transaction" && result.succeeded;
 }

@@ -19,6 +19,7 @@ import type { Command, Query } from "../../../../../server/state/commands/comman
 import {
   encodeIndexCommand,
   type FieldIndexCommand,
+  indexMachineNumber,
 } from "../../../../../server/domains/indexes/state/field-index.ts";
 import {
   transactionOf,
@@ -30,7 +31,7 @@ import { entryRange } from "../../../../../server/domains/indexes/state/index-vi
 import { claimPrefixesOf } from "../../../../../server/domains/indexes/state/strict-indexes.ts";
 import { stagesOf } from "../../../../../server/state/keys/fetch-stages.ts";
 import type { Need } from "../../../../../server/state/port/prefetch.ts";
-import { machines } from "../../../../../server/state/machines.ts";
+import { machineOf } from "../../../../../server/state/machines.ts";
 import { needsOfEntry, needsOfWrite } from "../../../../../server/state/needs.ts";
 import type { WalkedState } from "../../../../../storage/prefetch/need-walk.ts";
 import {
@@ -58,7 +59,7 @@ function indexEntry(scene: Scene, command: FieldIndexCommand): LogEntry {
   const header = { origin: nodeId(1), runId: 2, sequence: 3 };
   return scene.entry(
     "command",
-    frameCommand(header, encodeIndexCommand(command), machineNumbers.indexes),
+    frameCommand(header, encodeIndexCommand(command), indexMachineNumber),
   );
 }
 
@@ -217,7 +218,7 @@ testStored("the trial of a write reads only fetched pages", (scene) => {
     allOf([put(777, valueOf(1)), put(count + 1, valueOf(1)), deleteRange]),
   );
   fetchOnly(scene, needsOfWrite({ command, machineNumber }, 0, indexesOf(scene)), [1, 300]);
-  machines[machineNumber].effectOf(scene.store, [command]);
+  machineOf(machineNumber).effectOf(scene.store, [command]);
 });
 
 function claimsOf(scene: Scene, nth: number): string[] {
@@ -255,7 +256,7 @@ testStored(
   (scene) => {
     const [machineNumber, command] = [machineNumbers.keys, encodeCommand(withCodes(50, 100, 300))];
     fetchOnly(scene, needsOfWrite({ command, machineNumber }, 0, indexesOf(scene)), [2, 100]);
-    assert.equal(machines[machineNumber].effectOf(scene.store, [command]).changedKeys, []);
+    assert.equal(machineOf(machineNumber).effectOf(scene.store, [command]).changedKeys, []);
   },
   strictState,
 );

@@ -5,11 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { frameCommand } from "../../../../../server/state/commands/command-header.ts";
 import {
-  frameCommand,
-  machineNumbers,
-} from "../../../../../server/state/commands/command-header.ts";
-import { encodeSeriesCommand } from "../../../../../server/domains/series/state/series-codec.ts";
+  encodeSeriesCommand,
+  seriesMachineNumber,
+} from "../../../../../server/domains/series/state/series-codec.ts";
 import {
   bucketOf,
   seriesValuesMax,
@@ -45,7 +45,7 @@ function bytesAfter(values: readonly SeriesValue[], features: string[]): number 
     for (let at = 0; at < values.length; at += seriesValuesMax) {
       const some = values.slice(at, at + seriesValuesMax);
       const command = encodeSeriesCommand({ op: "add", nowMs, values: some });
-      const data = frameCommand(header, command, machineNumbers.series);
+      const data = frameCommand(header, command, seriesMachineNumber);
       scene.store.apply({ ...scene.entry("command", data), timeMs: nowMs });
     }
     scene.store.close();

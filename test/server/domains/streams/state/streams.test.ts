@@ -36,7 +36,7 @@ class Scene {
   #run(given: Command): CommandResult {
     const command = decodeCommand(encodeCommand(given)) as Command;
     const entry = { index: index(++this.#revision), timeMs: ++this.timeMs };
-    return execute(this.#rows, this.#requests, { command, entry, rules: newestRules });
+    return execute(this.#rows, this.#requests, { command, entry, rules: newestRules() });
   }
 
   /** Returns the result of the last operation, or the reason of the failure. */

@@ -110,9 +110,9 @@ test("a build, a large deletion and a drop work in slices, and leave no rows", (
   withScene((scene) => {
     for (let at = 0; at < 2_000; at++) scene.put(`${at % 2}/${at}`, `{"a":${at}}`);
     assert.is(create(scene), 16);
-    const { rows } = scene.store.indexWork;
+    const { rows } = scene.store.workload;
     scene.do(transactionOf([], { op: "deleteRange", range: prefixRange("0/"), limit: null }));
-    assert.is(scene.store.indexWork.rows, rows, "the deletion changes no entry");
+    assert.is(scene.store.workload.rows, rows, "the deletion changes no entry");
     assert.equal(indexedKeys(scene, byA).slice(0, 2), ["1/1", "1/3"]);
     assert.is(finishSlices(scene), 8);
     assert.equal(
@@ -140,7 +140,7 @@ test("the effect of a write on a quota includes its entries", () => {
     const put = (key: string, value: object) =>
       ({ op: "put", key, value: utf8Bytes(JSON.stringify(value)), contentType: null }) as const;
     const purposeOf = (command: Parameters<typeof encodeCommand>[0]) =>
-      effectOfWrite(scene.store, [encodeCommand(command)], newestRules).purpose;
+      effectOfWrite(scene.store, [encodeCommand(command)], newestRules()).purpose;
     scene.do(put("k", { b: "x".repeat(200) }));
     const smaller = put("k", { a: "x".repeat(150) });
     assert.is(purposeOf(smaller), "frees");

@@ -1,0 +1,26 @@
+/** The table through which operations read and change jobs. `job-table.ts` stores it, and `job-overlay.ts` collects its changes. */
+
+import type { Rows, Table } from "../../../state/rows/rows.ts";
+import type { Job } from "./job-record.ts";
+import type { JobReader } from "./stored-jobs.ts";
+import { must } from "../../../base/assert.ts";
+
+export interface Jobs extends JobReader, Table {
+  /** Adds, moves or removes a job. `before` is the job as it is stored. */
+  change(before: Job | null, after: Job | null): void;
+  /** Makes the next jobs of groups due before the end of the entry, and returns their tokens. */
+  releaseJobGroups(): readonly string[];
+  /** The jobs that the running transaction has removed. Only one with several operations knows them. */
+  readonly removed: readonly Job[];
+  /** Executes a slice of the migration. */
+  migrate(): void;
+}
+
+export const jobTableName: unique symbol = Symbol("jobs");
+
+/** Undefined if the rules of the entry store jobs as keys, or if its command cannot change a job. */
+export const jobsOf = (rows: Rows): Jobs | undefined =>
+  rows.tableOf?.(jobTableName) as Jobs | undefined;
+
+export const jobsIn = (rows: Rows): Jobs =>
+  must(jobsOf(rows), "an entry with jobs has their table");

@@ -1,0 +1,20 @@
+/** The slices that the leader proposes to turn jobs that are stored as keys into records (`../state/job-migration.ts`). */
+
+import type { SliceKind } from "../../../replica/loop/slices.ts";
+import { encodeCommand } from "../../../state/commands/command-codec.ts";
+import { machineNumbers } from "../../../state/commands/command-header.ts";
+import { transactionOf } from "../../../state/commands/transaction.ts";
+import { hasBaseline } from "../../../state/features/known-features.ts";
+import { isSliceDue } from "../state/job-migration.ts";
+
+export const migrationSlices: SliceKind = {
+  machineNumber: machineNumbers.keys,
+  command: () => encodeCommand(transactionOf([], { op: "migrateJobs" })),
+  isAllowed: hasBaseline,
+  isDue: isSliceDue,
+  lines: {
+    begun: "searching the keys once for jobs in an earlier format, to convert them",
+    done: "all jobs have the present format",
+  },
+  work: { condition: "converts_jobs", note: "the keys are searched once for jobs in an earlier format, to convert them" },
+};
