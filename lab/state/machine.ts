@@ -9,6 +9,7 @@
  */
 
 import { crc32 } from "node:zlib";
+import "../../server/app/domains.ts";
 import { crc32After } from "../../server/base/checksum.ts";
 import { answerQuery } from "../../server/state/answer-query.ts";
 import { applyCommand, isRemembered } from "../../server/state/machines.ts";

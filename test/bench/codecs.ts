@@ -6,6 +6,7 @@
  */
 
 import { Decoder, Encoder } from "@msgpack/msgpack";
+import "../../server/app/domains.ts";
 import { decodeCommand, encodeCommand } from "../../server/state/commands/command-codec.ts";
 import { frameCommand } from "../../server/state/commands/command-header.ts";
 import type { Command, CommandResult } from "../../server/state/commands/command.ts";

@@ -7,6 +7,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import "../../server/app/domains.ts";
 import { systemClock } from "../../node/process/system.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { writeAnswer } from "../../server/api/http/encode-answer.ts";

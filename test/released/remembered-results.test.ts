@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../server/app/domains.ts";
 import { fingerprintBytes, type Command } from "../../server/state/commands/command.ts";
 import { valueBytesMax, type Row } from "../../server/state/commands/row.ts";
 import { prefixRange } from "../../server/state/commands/key-range.ts";

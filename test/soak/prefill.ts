@@ -7,6 +7,7 @@
 import { execFileSync } from "node:child_process";
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
+import "../../server/app/domains.ts";
 import { must } from "../../server/base/assert.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { OnceCommand } from "../../server/state/commands/command.ts";

@@ -3,6 +3,7 @@
 import { Buffer } from "node:buffer";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../server/app/domains.ts";
 import { decodeCommand, encodeCommand } from "../../../server/state/commands/command-codec.ts";
 import { namedKeysMax, type Command } from "../../../server/state/commands/command.ts";
 import { dateMsMax, dateMsMin } from "../../../server/state/commands/dates.ts";

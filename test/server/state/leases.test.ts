@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../server/app/domains.ts";
 import { rejectionCode } from "../../../server/state/commands/rejection.ts";
 import { index } from "../../../server/raft/entry.ts";
 import { WatchedRows, type RowChanged } from "../../../server/state/port/changes.ts";

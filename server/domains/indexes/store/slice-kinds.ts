@@ -14,8 +14,16 @@ const kindOf = (op: IndexSlice): SliceKind => ({
 export const indexSliceKinds: readonly SliceKind[] = [
   { ...kindOf("sweep"), freesSpace: true },
   // No query waits for the rows of a dropped index.
-  { ...kindOf("clear"), freesSpace: true, canWait: true, work: { condition: "clears_index", note: "the entries of a dropped index are being deleted" } },
-  { ...kindOf("build"), work: { condition: "builds_index", note: "an index is being built; see kv index list" } },
+  {
+    ...kindOf("clear"),
+    freesSpace: true,
+    canWait: true,
+    work: { condition: "clears_index", note: "the entries of a dropped index are being deleted" },
+  },
+  {
+    ...kindOf("build"),
+    work: { condition: "builds_index", note: "an index is being built; see kv index list" },
+  },
   {
     ...kindOf("resume"),
     freesSpace: true,

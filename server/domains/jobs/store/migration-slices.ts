@@ -16,5 +16,8 @@ export const migrationSlices: SliceKind = {
     begun: "searching the keys once for jobs in an earlier format, to convert them",
     done: "all jobs have the present format",
   },
-  work: { condition: "converts_jobs", note: "the keys are searched once for jobs in an earlier format, to convert them" },
+  work: {
+    condition: "converts_jobs",
+    note: "the keys are searched once for jobs in an earlier format, to convert them",
+  },
 };

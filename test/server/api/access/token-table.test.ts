@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../../server/app/domains.ts";
 import { hashOf, hasHash, idIn, newTokenText } from "../../../../server/api/access/token-text.ts";
 import {
   storedTokenIn,

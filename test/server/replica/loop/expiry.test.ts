@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../../server/app/domains.ts";
 import { SliceBudget } from "../../../../server/budget/slice-budget.ts";
 import { MapRequests } from "../../../../lab/state/map-requests.ts";
 import {

@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../../server/app/domains.ts";
 import { index } from "../../../../server/raft/entry.ts";
 import { WatchedRows } from "../../../../server/state/port/changes.ts";
 import type { Command } from "../../../../server/state/commands/command.ts";

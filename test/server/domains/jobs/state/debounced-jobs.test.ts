@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "uvu";
+import "../../../../../server/app/domains.ts";
 import { MapRequests } from "../../../../../lab/state/map-requests.ts";
 import { MapRows } from "../../../../../lab/state/map-rows.ts";
 import { SeededRandom } from "../../../../../lab/world/random.ts";

@@ -3,6 +3,7 @@
 import { Buffer } from "node:buffer";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../../../server/app/domains.ts";
 import { MapRequests } from "../../../../../lab/state/map-requests.ts";
 import { MapRows } from "../../../../../lab/state/map-rows.ts";
 import { index } from "../../../../../server/raft/entry.ts";

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "uvu";
+import "../../../../../server/app/domains.ts";
 import { MapRequests } from "../../../../../lab/state/map-requests.ts";
 import { MapRows } from "../../../../../lab/state/map-rows.ts";
 import { SeededRandom } from "../../../../../lab/world/random.ts";

@@ -3,6 +3,7 @@
 import { serialize } from "node:v8";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../../../../server/app/domains.ts";
 import {
   decodeCommand,
   encodeCommand,
