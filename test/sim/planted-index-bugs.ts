@@ -38,8 +38,8 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "indexes: the leader proposes no sweep",
     file: slices,
-    find: 'due.push("sweep");',
-    replace: "due.push();",
+    find: "indexListIn(rows).lastId > 0 && hasRemovedKeys(rows)",
+    replace: "indexListIn(rows).lastId < 0 && hasRemovedKeys(rows)",
   },
   {
     name: "indexes: a lone put is not checked",
