@@ -191,7 +191,7 @@ export class RemoteStore implements CommandStore {
       ...options,
       ...recencyValuesOf(options),
       keys: options.keysOnly || undefined,
-      jobs: options.withJobs,
+      jobs: options.withAddresses,
       reverse: options.reverse || undefined,
       cursor: options.after ?? undefined,
     };

@@ -2,11 +2,27 @@
 
 import type { Declaration } from "../api/operations/command.ts";
 import type { DeclaresRules } from "../state/keys/newest-rules.ts";
-import type { DeclaresLayer } from "../state/keys/execute.ts";
+import type { DeclaresLayer, DeclaresCommands } from "../state/keys/execute.ts";
 import type { DeclaresMachine } from "../state/declared/machine.ts";
 import type { DeclaresSlices } from "../replica/loop/slices.ts";
+import type { DeclaresResults } from "../state/commands/result-codec.ts";
+import type { DeclaresQueries } from "../state/declared/query.ts";
+import type { DeclaresView } from "../state/declared/view.ts";
+import type { DeclaresIndexedLists } from "../store/format/list-condition.ts";
+import type { DeclaresPastView } from "../replica/requests/past-reads.ts";
 
-export interface Domain extends DeclaresRules, DeclaresLayer, DeclaresMachine, DeclaresSlices {
+export interface Domain
+  extends
+    DeclaresRules,
+    DeclaresLayer,
+    DeclaresMachine,
+    DeclaresSlices,
+    DeclaresCommands,
+    DeclaresResults,
+    DeclaresQueries,
+    DeclaresView,
+    DeclaresIndexedLists,
+    DeclaresPastView {
   readonly name: string;
   /** The routes and commands that concern the whole cluster. */
   readonly declarations?: readonly Declaration[];

@@ -92,8 +92,8 @@ export interface ListRowsOptions extends ReadOptions, RowSelection {
   /** Lowers `listBytesMax` for this page. */
   readonly bytesMax?: number;
   readonly keysOnly?: boolean;
-  /** Also lists two keys for each job. Only without `reverse`. */
-  readonly withJobs?: boolean;
+  /** Also lists every address in the range (`server/state/declared/view.ts`), as an export needs them. Only without `reverse`. */
+  readonly withAddresses?: boolean;
   /** Keys that contain this text after `prefix` are grouped. Each group is one of `prefixes`. */
   readonly delimiter?: string;
   /**
@@ -106,10 +106,10 @@ export interface ListRowsOptions extends ReadOptions, RowSelection {
 export interface CountOptions extends ReadOptions, RowSelection {
   /** The count may end after a bounded amount of work. Its answer then has `next`. */
   readonly isPartial?: boolean;
-  /** Also counts each job, as a deletion does. Only without `revision`. */
-  readonly withJobs?: boolean;
-  /** Counts the jobs in a range within `QUEUE/due/`, and no other keys. Only without `revision`. */
-  readonly onlyJobs?: boolean;
+  /** Also counts an address of each record, as a deletion does. Only without `revision`. */
+  readonly withAddresses?: boolean;
+  /** Counts the addresses that a view shows in the range, and no other keys. Only without `revision`. */
+  readonly onlyAddresses?: boolean;
   /** `next` of the part before. */
   readonly from?: string;
 }

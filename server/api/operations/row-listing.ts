@@ -138,7 +138,7 @@ export async function rowsAnswer(
     keysOnly: keys,
     reverse,
     ...(delimiter !== undefined && { delimiter }),
-    ...(values.jobs === true && { withJobs: true }),
+    ...(values.jobs === true && { withAddresses: true }),
     ...(bytesMax !== undefined && { bytesMax }),
   };
   // A stream has no default limit: the client reads as many rows as it wants.
@@ -185,13 +185,13 @@ async function countAnswer(
   );
   if (odd !== undefined)
     return badRequest(`\`${odd}\` has no effect with \`count\`; remove it`, odd);
-  const withJobs = values.jobs === true;
-  if (withJobs && options.revision !== undefined)
+  const withAddresses = values.jobs === true;
+  if (withAddresses && options.revision !== undefined)
     return badRequest("jobs cannot be counted at a `revision`; remove `jobs`", "jobs");
   const answer = await store.count({
     ...options,
     isPartial,
-    withJobs,
+    withAddresses,
     ...(from !== undefined && { from }),
   });
   if (!answer.ok) return answer;

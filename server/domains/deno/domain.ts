@@ -2,8 +2,12 @@
 
 import type { Domain } from "../domain.ts";
 import { denoDeclarations } from "./routes/operations.ts";
+import { denoCommand } from "./state/deno-execution.ts";
+import { denoResultCodec } from "./state/deno-codec.ts";
 
 export const deno: Domain = {
   name: "deno",
   keyspaceDeclarations: denoDeclarations,
+  commands: [denoCommand],
+  results: [denoResultCodec],
 };

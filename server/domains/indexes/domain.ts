@@ -6,6 +6,8 @@ import { indexRules } from "./state/strict-indexes.ts";
 import { indexLayer } from "./state/indexed-values.ts";
 import { indexMachine } from "./state/index-machine.ts";
 import { indexSliceKinds } from "./store/slice-kinds.ts";
+import { indexReads } from "./state/index-reads.ts";
+import { indexedLists } from "./store/listed-index.ts";
 
 export const indexes: Domain = {
   name: "indexes",
@@ -14,4 +16,6 @@ export const indexes: Domain = {
   layer: indexLayer,
   machine: indexMachine,
   slices: indexSliceKinds,
+  view: indexReads,
+  indexedLists,
 };

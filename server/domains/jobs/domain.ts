@@ -4,6 +4,8 @@ import type { Domain } from "../domain.ts";
 import { jobDeclarations } from "./routes/operations.ts";
 import { jobRules, jobLayer } from "./state/job-rules.ts";
 import { migrationSlices } from "./store/migration-slices.ts";
+import { jobReads } from "./state/job-reads.ts";
+import { pastJobs } from "./store/past-jobs.ts";
 
 export const jobs: Domain = {
   name: "jobs",
@@ -11,4 +13,6 @@ export const jobs: Domain = {
   rules: { jobs: jobRules },
   layer: jobLayer,
   slices: [migrationSlices],
+  view: jobReads,
+  pastView: pastJobs,
 };

@@ -35,7 +35,7 @@ export async function incompleteExport(
 ): Promise<Failure | null> {
   const page = { prefix, keysOnly: true, ...(revision !== undefined && { revision }) };
   const [keys, streams] = await Promise.all([
-    store.list({ ...page, after: cursor ?? null, limit: pageRows, withJobs: true }),
+    store.list({ ...page, after: cursor ?? null, limit: pageRows, withAddresses: true }),
     store.list({ ...page, prefix: streamRowsPrefix + prefix, limit: 1 }),
   ]);
   if (!keys.ok) return keys;

@@ -4,10 +4,15 @@ import type { Domain } from "../domain.ts";
 import { seriesDeclarations } from "./routes/commands.ts";
 import { runSeriesCommand } from "./state/series.ts";
 import { seriesMachine } from "./state/series-machine.ts";
+import { seriesResultCodec } from "./state/series-codec.ts";
+import { pointsQuery } from "./state/series-reading.ts";
+import { namesQuery } from "./state/series-names.ts";
 
 export const series: Domain = {
   name: "series",
   keyspaceDeclarations: seriesDeclarations,
   rules: { runSeriesCommand },
   machine: seriesMachine,
+  results: [seriesResultCodec],
+  queries: [pointsQuery, namesQuery],
 };

@@ -1,10 +1,10 @@
 /** Keeps a query within the allowance of its read, and counts the bytes of its result (`server/budget/response-budget.ts`). */
 
 import { isBytes } from "../../../client/wire/realms.ts";
-import { unreachable, assert } from "../../base/assert.ts";
+import { assert } from "../../base/assert.ts";
 import type { Query, QueryResult } from "../../state/commands/command.ts";
 import { compareKeys } from "../../state/commands/key-range.ts";
-import { resultBytesOf, rowBytesOf, seriesPointBytes } from "../../state/commands/result-bytes.ts";
+import { resultBytesOf, rowBytesOf } from "../../state/commands/result-bytes.ts";
 import {
   resultBytesMax,
   type TransactionCommand,
@@ -21,6 +21,7 @@ import {
 import type { BatchedResult } from "../../state/commands/batch.ts";
 import type { Row } from "../../state/commands/row.ts";
 import type { GetManyAnswer, TransactEachAnswer } from "../../store/store.ts";
+import { declaredQuery } from "../../state/declared/query.ts";
 
 /** Fails if the result exceeds the allowance. The budget then calls the read again. */
 export function lookUpMetered<T extends { readonly answer: QueryResult }>(
@@ -137,14 +138,10 @@ function bytesOf(result: QueryResult): number {
       return result.rows.reduce((sum, row) => sum + rowBytesOf(row), lengthOf(result.prefixes));
     case "transaction":
       return resultBytesOf(result.result);
-    case "series":
-      return (result.points?.length ?? 0) * seriesPointBytes;
-    case "series-names":
-      return lengthOf(result.names);
     case "count":
       return 0;
     default:
-      return unreachable(result);
+      return declaredQuery(result.type).bytesOf(result);
   }
 }
 

@@ -5,30 +5,49 @@ import { index, type Index } from "../../raft/entry.ts";
 import type { Query, QueryResult } from "../../state/commands/command.ts";
 import { PastRows, versionsOf, type PastSources } from "../../state/history/past-rows.ts";
 import { HistoryUnreadable } from "../../state/history/port.ts";
-import { listsJobs } from "../../state/answer-query.ts";
-import { JobsUnknown, requireJobsAt } from "../../domains/jobs/state/job-history.ts";
-import { JobListing } from "../../domains/jobs/state/job-listing.ts";
 import type { KeyVersion } from "../../state/port/changes.ts";
 import { count, list } from "../../state/keys/listing.ts";
 import type { StateMachine } from "../../state/port/port.ts";
 import { rowsShownBy } from "../../state/rows/past-dates.ts";
-import type { ReadTimer } from "../../state/rows/rows.ts";
-import {
-  badRequest,
-  shownValue,
-  staleFailure,
-  type Failure,
-  type Result,
-} from "../../store/failure.ts";
+import type { ReadTimer, RowReader } from "../../state/rows/rows.ts";
+import { staleFailure, type Failure, type Result } from "../../store/failure.ts";
 import type { KeyHistoryAnswer } from "../../store/store.ts";
 import type { ReadMeta } from "../../store/options.ts";
 import { notYet, unreadableHistory } from "./failures.ts";
+import { domainTable } from "../../base/domain-tables.ts";
 
 /** A state, and the history that leads to it. */
 export interface PastReplica {
   readonly machine: Pick<StateMachine, "applied" | "readRows" | "requests">;
   readonly history: PastSources["history"];
   readonly timer?: ReadTimer | undefined;
+}
+
+/** A view (`server/state/declared/view.ts`) for reads at a revision. Returns `past` if it does not concern the query. */
+export type PastView = (
+  past: RowReader,
+  query: Query,
+  at: { readonly newest: RowReader; readonly revision: number },
+) => RowReader;
+
+export interface DeclaresPastView {
+  /** Default: a read at a revision shows only stored keys. */
+  readonly pastView?: PastView;
+}
+
+const pastViews = domainTable((domains: readonly DeclaresPastView[]) =>
+  domains.flatMap(({ pastView }) => pastView ?? []),
+);
+
+/** A `PastView` throws it if the history lacks changes of its records. */
+export class PastUnknown extends Error {
+  override name = "PastUnknown";
+  readonly failure: Failure;
+
+  constructor(failure: Failure) {
+    super(failure.detail);
+    this.failure = failure;
+  }
 }
 
 export interface VersionsQuery {
@@ -61,10 +80,8 @@ export function lookUpAt(
   revision: number,
 ): Result<{ readonly answer: QueryResult }> {
   return readAt(node, revision, (sources) => {
-    const keys = new PastRows(sources, index(revision));
-    const past = listsJobs(query)
-      ? new JobListing(keys, (queue) => requireJobsAt(sources.newest, queue, revision))
-      : keys;
+    let past: RowReader = new PastRows(sources, index(revision));
+    for (const view of pastViews()) past = view(past, query, { newest: sources.newest, revision });
     // The later pages of a list name the revision of its first page. An earlier state keeps the keys that it had.
     const shown = revision === node.machine.applied.appliedIndex ? rowsShownBy(query, past) : past;
     const rows = node.timer?.timed(shown) ?? shown;
@@ -105,18 +122,11 @@ function readAt<T extends object>(
   try {
     return { ok: true, ...machine.readRows((newest) => read({ newest, history, timeMs, timer })) };
   } catch (error) {
-    if (error instanceof JobsUnknown) return unknownJobs(error.queue, revision);
+    if (error instanceof PastUnknown) return error.failure;
     if (!(error instanceof HistoryUnreadable)) throw error;
     return revision < history.floor ? compacted(revision, history.floor) : unreadableHistory;
   }
 }
-
-const unknownJobs = (queue: string, revision: number): Failure =>
-  badRequest(
-    `the jobs of the queue ${shownValue(queue)} have changed since revision ${revision}, and the history does not have them; ` +
-      "this export cannot continue; export again from the start, with kv 2.0 or later",
-    "jobs",
-  );
 
 function compacted(revision: number, oldestRevision: number): Failure {
   const detail =

@@ -14,7 +14,6 @@ import type { ListQuery, Query, QueryResult } from "../../state/commands/command
 import { afterKey, compareKeys, type KeyRange } from "../../state/commands/key-range.ts";
 import { transactionOf } from "../../state/commands/transaction.ts";
 import type { Row } from "../../state/commands/row.ts";
-import { readsIndex } from "../../domains/indexes/state/index-view.ts";
 import { placeBefore } from "../../state/keys/page-place.ts";
 import type { Limits } from "../../limits.ts";
 import type { Clock } from "../../ports.ts";
@@ -39,6 +38,7 @@ import type { ReadTimer } from "../../state/rows/rows.ts";
 import { Semaphore } from "./semaphore.ts";
 import { tooManyReads } from "./failures.ts";
 import { delay } from "../../base/delay.ts";
+import { viewOf } from "../../state/declared/view.ts";
 
 export interface RangeReadsOptions {
   readonly limits: Pick<
@@ -69,12 +69,14 @@ export type PastRead<T> = (withPast: WithPast, meter: ReadMeter, slice: ReadSlic
 const runningMax = 2;
 /** A slice takes 10 to 40 ms. A page of 10,000 rows that have all changed since its revision needs 22 slices. */
 const partSlicesMax = 24;
-const indexSlicesMax = 3;
+const indirectSlicesMax = 3;
 /** If a read has waited this long for its slot, large reads give way to the others. */
 const congestedMs = 250;
 const behindPauseMs = 10;
 /** A query that reads nothing: no key has a NUL. */
 const nothing: Query = { type: "get", key: "\0" };
+
+const isIndirect = (query: Query): boolean => viewOf(query)?.isIndirect === true;
 
 /** A range of one key names that key, so an overdue row is deleted first. `update` of every released client reads such a range. */
 function firstQueryOf({ start, end }: KeyRange, { revision }: ReadOptions): Query {
@@ -96,14 +98,14 @@ export class RangeReads {
   async list(options: ListRowsOptions): Promise<ListAnswer> {
     const { limits } = this.#options;
     const { after = null, limit = limits.listRowsDefault, delimiter, prefix = "" } = options;
-    const { keysOnly = false, reverse = false, withJobs = false, signal, earlyEnd } = options;
+    const { keysOnly = false, reverse = false, withAddresses = false, signal, earlyEnd } = options;
     const invalid = this.#invalidLimit(limit);
     if (invalid !== null) return invalid;
     const bytesMax = Math.min(limits.listBytesMax, options.bytesMax ?? Infinity);
     const groups = delimiter === undefined ? null : { prefix, delimiter };
-    const shape = { after, reverse, limit, keysOnly, bytesMax, groups, withJobs };
+    const shape = { after, reverse, limit, keysOnly, bytesMax, groups, withAddresses };
     const query = { type: "list", range: rangeOf(options), ...shape } as const;
-    if (earlyEnd === undefined && readsIndex(query)) return this.#firstPageWithRows(options);
+    if (earlyEnd === undefined && isIndirect(query)) return this.#firstPageWithRows(options);
     return this.#inSlot(
       options,
       (local) =>
@@ -227,7 +229,7 @@ export class RangeReads {
     }
   }
 
-  /** Pages of an index always end early, because one slice over all its dead entries would block the node. */
+  /** Pages of an indirect view always end early, because one slice over all its dead entries would block the node. */
   async #firstPageWithRows(options: ListRowsOptions): Promise<ListAnswer> {
     for (let { after = null } = options; ;) {
       const page = await this.list({ ...options, after, earlyEnd: "anywhere" });
@@ -257,8 +259,8 @@ export class RangeReads {
     let bytesLeft = query.bytesMax - bytesOf(rows);
     const isPast = options.revision !== undefined;
     const mayEndInGroup = options.earlyEnd === "anywhere";
-    // After a write, all slices are repeated as one. Each dead entry of an index needs a search then.
-    const slicesMax = readsIndex(query) ? indexSlicesMax : partSlicesMax;
+    // After a write, all slices are repeated as one. Each dead entry of an indirect view needs a search then.
+    const slicesMax = isIndirect(query) ? indirectSlicesMax : partSlicesMax;
     const pageGoneMax = slicesMax * this.#options.limits.listGoneMax;
     for (let gone = goneMax; rest !== null && bytesLeft > 0; gone += goneMax) {
       const limit = query.limit - rows.length - prefixes.length;
@@ -296,7 +298,7 @@ export class RangeReads {
   async #count(options: CountOptions, local: ReadOptions): Promise<CountAnswer> {
     const { countRowsMax: limit, listGoneMax: goneMax } = this.#options.limits;
     let range: KeyRange | null = rangeOf(options);
-    const { from = range.start, withJobs = false, onlyJobs = false } = options;
+    const { from = range.start, withAddresses = false, onlyAddresses = false } = options;
     if (compareKeys(from, range.start) > 0) range = { ...range, start: from };
     let first: (ReadMeta & { readonly revision: Index }) | null = null;
     let count = 0;
@@ -304,7 +306,7 @@ export class RangeReads {
     for (let slices = 1; range !== null; slices++) {
       const level: ReadOptions = first === null ? local : sliceOptionsOf(options);
       const answer = await this.#runSlice(
-        { type: "count", range, limit, goneMax, withJobs, onlyJobs, ...hiding },
+        { type: "count", range, limit, goneMax, withAddresses, onlyAddresses, ...hiding },
         level,
       );
       if (!answer.ok) return answer;

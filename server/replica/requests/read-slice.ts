@@ -7,13 +7,12 @@ import type { Clock } from "../../ports.ts";
 import type { CountQuery, ListQuery, Query } from "../../state/commands/command.ts";
 import type { KeyRange } from "../../state/commands/key-range.ts";
 import type { Row } from "../../state/commands/row.ts";
-import { readsIndex } from "../../domains/indexes/state/index-view.ts";
-import { needOfIndexScan } from "../../domains/indexes/state/index-query-needs.ts";
 import { rangeBehind } from "../../state/keys/listing.ts";
 import { needsOfScan } from "../../state/needs.ts";
 import type { Need, RangeNeed } from "../../state/port/prefetch.ts";
 import type { ReadTimer, RowReader, ScanOptions } from "../../state/rows/rows.ts";
 import type { KeptRows } from "./kept-rows.ts";
+import { viewOf } from "../../state/declared/view.ts";
 
 export class SliceOver extends Error {
   override name = "SliceOver";
@@ -225,7 +224,8 @@ export function needsOf(query: Query): Need[] {
   if (query.type !== "list" && query.type !== "count") return [];
   const scan = scanOf(query);
   if (scan === null) return [];
-  return readsIndex(query) ? [needOfIndexScan(scan, query.goneMax)] : needsOfScan(scan);
+  const own = viewOf(query)?.needOfScan?.(scan, query.goneMax);
+  return own === undefined ? needsOfScan(scan) : [own];
 }
 
 function scanOf(query: ListQuery | CountQuery): RangeNeed | null {

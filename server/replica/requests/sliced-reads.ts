@@ -28,9 +28,7 @@ import type { ReadMeter, ResponseBudget, RoomWait } from "../../budget/response-
 import type { KeyFollower } from "../watch/watches.ts";
 import { KeptRows } from "./kept-rows.ts";
 import { needsOf, ReadSlice, sliceMs, SliceOver, type SliceRules } from "./read-slice.ts";
-import { readsJobs } from "../../state/answer-query.ts";
-import { recordPrefix } from "../../domains/jobs/state/job-record.ts";
-import { readsIndex } from "../../domains/indexes/state/index-view.ts";
+import { viewOf } from "../../state/declared/view.ts";
 
 /** A read without effects. It may be called several times. */
 export type SlicedRead<T> = (meter: ReadMeter, slice: ReadSlice) => T;
@@ -72,12 +70,10 @@ export class SlicedReads {
 
   #begin<T>(read: SlicedRead<T>, { query, newest, wait }: SlicedOptions): T | Promise<T | Failure> {
     const responses = this.#responses;
-    // Kept rows follow the changes of their keys, which are not reported for the entries of an index or for jobs.
+    // Kept rows follow the changes of their keys, which are not reported for the rows of a view.
     if (
       query?.type !== "list" ||
-      readsIndex(query) ||
-      readsJobs(query) ||
-      query.range.start.startsWith(recordPrefix) ||
+      viewOf(query) !== undefined ||
       !newest ||
       responses.keepingCount >= keepingMax
     ) {

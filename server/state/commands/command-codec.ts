@@ -9,11 +9,10 @@
  * | `[4, request key, fingerprint, command]` | a command other than `expire`, executed at most once |
  * | `[5, key, value, contentType or nil, ttlMs]` | put with a time to live |
  * | `[6, nil]` | expire |
- * | `[7, …]` | write to a database of Deno KV (`deno-codec.ts`) |
  * | `[8, request key, fingerprint, command]` | like 4, and the key has a short life |
  * | `[9, …]`, `[10, …]` | batch (`batch-codec.ts`) |
- * | `[11, …]` | like 7, in a chain of entries |
  * | `[12, [key…], wallMs or nil]` | expire these keys; a sweep if the list is empty |
+ * | any other code | the command that a domain declares with it (`CommandCodec`) |
  *
  * A later version that adds a command must use the next code, in an array of at most 15 fields. Then this
  * version can tell two cases apart. At an unknown code the node stops, because a later version may know the
@@ -35,13 +34,6 @@ import {
   type RefusedResult,
 } from "./command.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "./row.ts";
-import {
-  denoCode,
-  encodeDenoWrite,
-  linkedDenoCode,
-  readDenoWrite,
-  readLinkedDenoWrite,
-} from "../../domains/deno/state/deno-codec.ts";
 import { fieldBytes, int64Bytes, isKey, Reader, textFieldBytes, Writer } from "./msgpack.ts";
 import {
   isReadOperation,
@@ -49,6 +41,8 @@ import {
   type TransactionCommand,
 } from "./transaction.ts";
 import { encodeTransaction, readTransaction, transactionCode } from "./transaction-codec.ts";
+import { domainTable } from "../../base/domain-tables.ts";
+import { assert, must } from "../../base/assert.ts";
 
 const putCode = 1;
 const deleteCode = 2;
@@ -57,16 +51,66 @@ const putWithTtlCode = 5;
 const expireCode = 6;
 const shortOnceCode = 8;
 const namedExpireCode = 12;
-const lastCode = namedExpireCode;
 /** Maximum code: the greatest number that MessagePack writes in one byte. */
 const codeMax = 0x7f;
+
+/** One array in which a declared command is stored. */
+export interface CommandForm<Own extends PlainCommand = PlainCommand> {
+  readonly code: number;
+  /** The length of the array, with the code. */
+  readonly fields: number;
+  /** `reader` is after the code. Null if the fields are invalid. */
+  read(reader: Reader): Own | null;
+  /** The command has a `link`, which is its place in a chain of entries (`batch.ts`). Default: false. */
+  readonly isLinked?: boolean;
+}
+
+/** The bytes of a command that a domain adds to the machine of the keys. `server/state/keys/execute.ts` has the rest of its declaration. */
+export interface CommandCodec<Own extends PlainCommand = PlainCommand> {
+  readonly op: Own["op"];
+  /** Names the command in the result of an invalid entry. */
+  readonly noun: string;
+  readonly forms: readonly CommandForm<Own>[];
+  encode(command: Own): Uint8Array;
+  /** Whether the command can make the data larger. Default: it can. */
+  takesRoom?(command: Own): boolean;
+}
+
+const declared = domainTable(
+  (domains: readonly { readonly commands?: readonly CommandCodec[] }[]) => {
+    const codecs = domains.flatMap(({ commands = [] }) => commands);
+    const forms = new Map<number | undefined, CommandForm & Pick<CommandCodec, "noun">>();
+    const own = [
+      putCode,
+      deleteCode,
+      transactionCode,
+      onceCode,
+      putWithTtlCode,
+      expireCode,
+      shortOnceCode,
+      namedExpireCode,
+    ];
+    for (const { noun, forms: ofCodec } of codecs) {
+      for (const form of ofCodec) {
+        const isTaken = own.includes(form.code) || isBatchCode(form.code) || forms.has(form.code);
+        assert(!isTaken, "each form of a command has a code of its own");
+        forms.set(form.code, { ...form, noun });
+      }
+    }
+    const lastCode = Math.max(namedExpireCode, ...forms.values().map(({ code }) => code));
+    return { byOp: new Map(codecs.map((codec) => [codec.op, codec])), forms, lastCode };
+  },
+);
+
+const codecOf = ({ op }: PlainCommand): CommandCodec =>
+  must(declared().byOp.get(op), "a domain declares the command");
 
 export function encodeCommand(command: Command): Uint8Array {
   if (command.op === "once") return encodeOnce(command, encodeCommand(command.command));
   if (command.op === "expire") return encodeExpire(command);
   if (command.op === "transaction") return encodeTransaction(command);
   if (command.op === "batch") return encodeBatch(command);
-  if (command.op === "deno") return encodeDenoWrite(command);
+  if (command.op !== "put" && command.op !== "delete") return codecOf(command).encode(command);
   const keyBytes = textFieldBytes(command.key);
   if (command.op === "delete") {
     return new Writer(2 + keyBytes).byte(0x92).byte(deleteCode).text(command.key).done();
@@ -122,7 +166,7 @@ export function encodeOnce(
 }
 
 const hasOperations = (code: number | undefined): boolean =>
-  code === transactionCode || isBatchCode(code) || code === denoCode || code === linkedDenoCode;
+  code !== putCode && (code === transactionCode || isBatchCode(code) || declared().forms.has(code));
 
 /** Operations that cannot make the data larger. */
 const roomless: ReadonlySet<TransactionOperation["op"]> = new Set([
@@ -137,8 +181,9 @@ export function takesRoom(data: Uint8Array): boolean {
   if (data[0] === 0x92) return code !== deleteCode;
   if (!hasOperations(code)) return true;
   const command = decodePlain(data, 0);
-  if (command.op === "deno") return command.mutations.some(({ op }) => op !== "delete");
-  if (command.op !== "transaction" && command.op !== "batch") return true;
+  if (isUnusable(command)) return true;
+  if (command.op !== "transaction" && command.op !== "batch")
+    return codecOf(command).takesRoom?.(command) ?? true;
   const transactions = command.op === "batch" ? command.transactions : [command];
   const operations = transactions.flatMap(({ then, otherwise }) => [...then, ...otherwise]);
   return operations.some(({ op }) => !roomless.has(op));
@@ -146,14 +191,14 @@ export function takesRoom(data: Uint8Array): boolean {
 
 /** The place of a command in its chain. Undefined if it cannot be in one. */
 export const linkOf = (command: PlainCommand): ChainLink | undefined =>
-  command.op === "batch" ? command : command.op === "deno" ? command.link : undefined;
+  command.op === "batch" ? command : "link" in command ? command.link : undefined;
 
 /** The place of an entry in its chain. Null for other commands, and for a batch without a key, which is in no chain. */
 export function chainLinkIn(
   data: Uint8Array,
 ): (ChainLink & Pick<OnceCommand, "requestKey">) | null {
   const code = isOnce(data, 0) ? data[readOnce(data, 0).commandStart + 1] : undefined;
-  if (!isBatchCode(code) && code !== linkedDenoCode) return null;
+  if (!isBatchCode(code) && declared().forms.get(code)?.isLinked !== true) return null;
   const once = decodeCommand(data);
   if (once.op !== "once") return null;
   const link = linkOf(once.command);
@@ -174,7 +219,7 @@ export function isNewerCommand(data: Uint8Array, start = 0): boolean {
 function hasNewerCode(data: Uint8Array, at: number): boolean {
   const isArray = ((data[at] ?? 0) & 0xf0) === 0x90;
   const code = data[at + 1] ?? 0;
-  return isArray && code > lastCode && code <= codeMax;
+  return isArray && code > namedExpireCode && code > declared().lastCode && code <= codeMax;
 }
 
 const newer: NewerCommand = { op: "newer" };
@@ -248,11 +293,9 @@ function decodePlain(data: Uint8Array, start: number): PlainCommand | RefusedRes
   if (count === 0x94 && isBatchCode(code)) {
     return readBatchCommand(reader, code) ?? (reader.isNewer ? newer : refused("batch"));
   }
-  if (count === 0x94 && code === denoCode) {
-    return readDenoWrite(reader) ?? (reader.isNewer ? newer : refused("write to a database"));
-  }
-  if (count === 0x96 && code === linkedDenoCode) {
-    return readLinkedDenoWrite(reader) ?? (reader.isNewer ? newer : refused("write to a database"));
+  const form = declared().forms.get(code);
+  if (form !== undefined && count === 0x90 + form.fields) {
+    return form.read(reader) ?? (reader.isNewer ? newer : refused(form.noun));
   }
   return hasNewerCode(data, start) ? newer : refused("command");
 }

@@ -12,12 +12,11 @@
  * 3. Every node decodes the entry and executes the command (`server/state/keys/`). All nodes get equal
  *    rows and an equal result.
  *
- * There are six kinds of command:
+ * The core has five kinds of command. A domain may declare further ones (`command-codec.ts`).
  *
  * - `put` and `delete` of one key have short forms of their own, because most writes are one of them.
  * - `transaction` does everything else: conditions, counters, ranges, leases, locks (`transaction.ts`).
  * - `batch` has small transactions that are independent of each other (`batch.ts`).
- * - `deno` writes to a database of Deno KV (`deno-write.ts`).
  * - `once` wraps one of these. It is executed at most once, even if the client sends it again.
  * - `expire` deletes rows and stored requests that have expired. The nodes propose it themselves.
  *
@@ -27,16 +26,8 @@
 
 import type { Index } from "../../raft/entry.ts";
 import type { BatchCommand, BatchResult } from "./batch.ts";
-import type { DenoWriteCommand, DenoWriteResult } from "../../domains/deno/state/deno-write.ts";
 import type { KeyRange } from "./key-range.ts";
 import type { Row } from "./row.ts";
-import type {
-  SeriesNamesQuery,
-  SeriesNamesResult,
-  SeriesPointsResult,
-  SeriesQuery,
-  SeriesResult,
-} from "../../domains/series/state/series-command.ts";
 import type { FailedResult, TransactionCommand, TransactionCommandResult } from "./transaction.ts";
 
 export interface PutCommand {
@@ -70,13 +61,16 @@ export interface DeleteCommand {
   readonly key: string;
 }
 
+/** The commands by their `op`. A domain adds its own with `declare module`. */
+export interface PlainCommands {
+  put: PutCommand;
+  delete: DeleteCommand;
+  transaction: TransactionCommand;
+  batch: BatchCommand;
+}
+
 /** A command that is executed as often as it is in the log. */
-export type PlainCommand =
-  | PutCommand
-  | DeleteCommand
-  | TransactionCommand
-  | BatchCommand
-  | DenoWriteCommand;
+export type PlainCommand = PlainCommands[keyof PlainCommands];
 
 /** A command that is executed at most once, even if it is in the log more often (`once.ts`). */
 export interface OnceCommand<Inner = PlainCommand> {
@@ -158,18 +152,20 @@ export interface MismatchResult {
   readonly why: "other request" | "expired" | "out of order";
 }
 
-export type CommandResult =
-  | PutResult
-  | DeleteResult
-  | TransactionCommandResult
-  | BatchResult
-  | DenoWriteResult
-  | FailedResult
-  | ExpiredResult
-  | LargeResult
-  | MismatchResult
-  | RefusedResult
-  | SeriesResult;
+/** The results of all machines by their `op`. A domain adds its own with `declare module`. */
+export interface CommandResults {
+  put: PutResult;
+  delete: DeleteResult;
+  transaction: TransactionCommandResult;
+  batch: BatchResult;
+  failed: FailedResult;
+  expired: ExpiredResult;
+  large: LargeResult;
+  mismatch: MismatchResult;
+  refused: RefusedResult;
+}
+
+export type CommandResult = CommandResults[keyof CommandResults];
 
 export interface GetQuery {
   readonly type: "get";
@@ -195,8 +191,8 @@ export interface ListQuery {
    * the next `delimiter` form one group. Null: return every row.
    */
   readonly groups: { readonly prefix: string; readonly delimiter: string } | null;
-  /** Also return the key form of jobs (`server/domains/jobs/state/job-listing.ts`). Only without `reverse`. */
-  readonly withJobs?: boolean;
+  /** Also return every address in the range (`server/state/declared/view.ts`). Only without `reverse`. */
+  readonly withAddresses?: boolean;
   /** See `ScanOptions`. Only without `groups`. */
   readonly indexOnly?: boolean;
   /** Hide the rows whose date is before this time of day. Default: hide none. */
@@ -209,10 +205,10 @@ export interface ListQuery {
 export interface CountQuery {
   readonly type: "count";
   readonly range: KeyRange;
-  /** Also count the jobs that a deletion of the range would delete. */
-  readonly withJobs?: boolean;
-  /** The range is within `QUEUE/due/`. Count its jobs, and no other keys. */
-  readonly onlyJobs?: boolean;
+  /** Also count the addresses that a deletion of the range would delete. */
+  readonly withAddresses?: boolean;
+  /** Count the addresses that a view shows in the range, and no other keys. */
+  readonly onlyAddresses?: boolean;
   /** Stop after counting this many rows. */
   readonly limit: number;
   /** Hide the rows whose date is before this time of day. Default: hide none. */
@@ -229,14 +225,6 @@ export interface TransactionQuery {
   /** The transaction fails if it reads more bytes of keys and values. Default: `resultBytesMax` of values. */
   readonly bytesMax?: number;
 }
-
-export type Query =
-  | GetQuery
-  | ListQuery
-  | CountQuery
-  | SeriesQuery
-  | SeriesNamesQuery
-  | TransactionQuery;
 
 export interface GetResult {
   readonly type: "get";
@@ -268,10 +256,13 @@ export interface TransactionQueryResult {
   readonly result: TransactionCommandResult | FailedResult;
 }
 
-export type QueryResult =
-  | GetResult
-  | ListResult
-  | CountResult
-  | SeriesPointsResult
-  | SeriesNamesResult
-  | TransactionQueryResult;
+/** The queries with their results, by their `type`. A domain adds its own with `declare module`. */
+export interface Queries {
+  get: { query: GetQuery; result: GetResult };
+  list: { query: ListQuery; result: ListResult };
+  count: { query: CountQuery; result: CountResult };
+  transaction: { query: TransactionQuery; result: TransactionQueryResult };
+}
+
+export type Query = Queries[keyof Queries]["query"];
+export type QueryResult = Queries[keyof Queries]["result"];

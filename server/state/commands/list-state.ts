@@ -1,23 +1,27 @@
 /** A list as a client has seen it, for the condition `unchanged` (`../keys/unchanged.ts`), and its form in a log entry. */
 
-import type { FieldValue } from "../../domains/indexes/state/field-index.ts";
 import type { KeyRange } from "./key-range.ts";
 import { bytesPerUnit, type Reader, type Writer } from "./msgpack.ts";
 import { keyBytesMax } from "./row.ts";
+import { domainTable } from "../../base/domain-tables.ts";
 
 /** Maximum number of keys in all lists of a transaction. */
 export const listedKeysMax = 1_000;
 
-/** A query of an index. */
+/** Selects keys by another order than their own. The domain that keeps this order adds the properties with `declare module`. */
 export interface ListedIndex {
   readonly prefix: string;
-  readonly fields: readonly string[];
-  readonly flat: boolean;
-  readonly unique: boolean;
-  readonly equals: readonly FieldValue[];
-  readonly start?: FieldValue | undefined;
-  readonly end?: FieldValue | undefined;
 }
+
+/** The part of `IndexedLists` (`../keys/unchanged.ts`) that the codec needs. */
+export interface ListedIndexForm {
+  /** Whether JSON from a log entry is a `ListedIndex` of the domain. */
+  accepts(json: object): boolean;
+}
+
+const forms = domainTable((domains: readonly { readonly indexedLists?: ListedIndexForm }[]) =>
+  domains.flatMap(({ indexedLists }) => indexedLists ?? []),
+);
 
 export interface ListState {
   /** The listed keys, or all keys with the prefix of the index. */
@@ -30,34 +34,6 @@ export interface ListState {
   /** The last key, if a limit has ended the list. */
   readonly last: string | null;
 }
-
-/** No query of an index has more fields, or longer texts in UTF-16. */
-const [partsMax, textUnitsMax] = [4, 512];
-
-const isValue = (value: unknown): boolean =>
-  typeof value === "string"
-    ? value.length <= textUnitsMax && value.isWellFormed()
-    : value === null || typeof value === "boolean" || Number.isFinite(value);
-
-const isListOf = (list: unknown, isPart: (part: unknown) => boolean): boolean =>
-  Array.isArray(list) && list.length <= partsMax && list.every(isPart);
-
-const isBound = (value: unknown): boolean =>
-  value === undefined || (value !== null && isValue(value));
-
-const checks: Record<keyof ListedIndex, (value: unknown) => boolean> = {
-  prefix: (value) => typeof value === "string",
-  fields: (value) => isListOf(value, (field) => typeof field === "string" && isValue(field)),
-  flat: (value) => typeof value === "boolean",
-  unique: (value) => typeof value === "boolean",
-  equals: (value) => isListOf(value, isValue),
-  start: isBound,
-  end: isBound,
-};
-
-/** The name of the first invalid part of a `ListedIndex`. Undefined if all are valid. */
-export const invalidPartOf = (given: Readonly<Record<string, unknown>>): string | undefined =>
-  Object.entries(checks).find(([name, isValid]) => !isValid(given[name]))?.[0];
 
 /** The bound of a range may be a little longer than the longest key. */
 const boundBytesMax = keyBytesMax + 8;
@@ -92,8 +68,8 @@ export function readListState(reader: Reader): ListState {
 
 function indexIn(text: string): ListedIndex | null {
   try {
-    const json = JSON.parse(text) as Record<string, unknown> & ListedIndex;
-    return invalidPartOf(json) === undefined ? json : null;
+    const json = JSON.parse(text) as ListedIndex;
+    return forms().some((form) => form.accepts(json)) ? json : null;
   } catch {
     return null;
   }

@@ -6,9 +6,6 @@ import type { FailedResult, TransactionCommandResult } from "./transaction.ts";
 /** The revisions and the content type of a row. */
 const rowFieldsBytes = 64;
 
-/** One bucket of a series. */
-export const seriesPointBytes = 128;
-
 export const rowBytesOf = (row: Row | null): number =>
   row === null ? 0 : rowFieldsBytes + row.key.length + row.value.byteLength;
 

@@ -5,19 +5,13 @@
 
 import { readStreamResult, writeStreamResult } from "../../domains/streams/state/stream.ts";
 import { Buffer } from "node:buffer";
-import { unreachable } from "../../base/assert.ts";
+import { unreachable, assert, must } from "../../base/assert.ts";
 import { decodeJson } from "../../base/json.ts";
 import { index } from "../../raft/entry.ts";
 import { batchTransactionsMax, type BatchedResult } from "./batch.ts";
 import { ttlMsMax } from "./command.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax, type Row } from "./row.ts";
 import type { CommandResult } from "./command.ts";
-import {
-  denoChecksMax,
-  denoMutationsMax,
-  denoRejections,
-  type DenoWriteResult,
-} from "../../domains/deno/state/deno-write.ts";
 import { bytesPerUnit, Reader, Writer } from "./msgpack.ts";
 import {
   indexReasons,
@@ -39,8 +33,32 @@ import {
   readJobTokens,
   writeJobTokens,
 } from "./transaction-codec.ts";
+import { domainTable } from "../../base/domain-tables.ts";
 
-/** The position of a name is its code. Position 0 is not used. */
+/** The stored form of a result that a domain adds to `CommandResults`. */
+export interface ResultCodec<Own extends CommandResult = CommandResult> {
+  readonly op: Own["op"];
+  readonly code: number;
+  /** Maximum bytes of the code and the fields. Default: 64. */
+  bytesMax?(result: Own): number;
+  write(writer: Writer, result: Own): void;
+  /** Null if the fields are invalid. */
+  read(reader: Reader): Own | null;
+}
+
+export interface DeclaresResults {
+  readonly results?: readonly ResultCodec[];
+}
+
+const declaredResults = domainTable((domains: readonly DeclaresResults[]) => {
+  const codecs = domains.flatMap(({ results = [] }) => results);
+  const byCode = new Map(codecs.map((codec) => [codec.code, codec]));
+  const isUnique = byCode.size === codecs.length && codecs.every(({ code }) => !resultCodes[code]);
+  assert(isUnique, "each result has a code of its own");
+  return { byCode, byOp: new Map(codecs.map((codec) => [codec.op, codec])) };
+});
+
+/** The position of a name is its code. Domains declare the codes without a name. */
 const resultCodes = [
   "",
   "put",
@@ -48,8 +66,8 @@ const resultCodes = [
   "transaction",
   "failed",
   "rejected",
-  "series",
-  "deno",
+  "",
+  "",
   "large",
   "batch",
 ] as const;
@@ -120,13 +138,6 @@ function writeCommandResult(writer: Writer, result: CommandResult): void {
       writer.byte(codeOf(result.op)).array(result.results.length);
       for (const one of result.results) writeCommandResult(writer, one);
       break;
-    case "series":
-      writer.byte(codeOf(result.op)).count(result.deleted).boolean(result.more);
-      writer.count(result.revision);
-      break;
-    case "deno":
-      writeDenoResult(writer.byte(codeOf(result.op)), result);
-      break;
     case "large":
       writer.byte(codeOf(result.op)).count(result.revision).boolean(result.succeeded);
       writer.boolean(result.hasWrites).count(result.number);
@@ -135,22 +146,14 @@ function writeCommandResult(writer: Writer, result: CommandResult): void {
     case "refused":
     case "expired":
       throw new Error(`a result of type "${result.op}" is not stored`);
-    default:
-      unreachable(result);
+    default: {
+      const codec = must(declaredResults().byOp.get(result.op), "a domain declares the result");
+      codec.write(writer.byte(codec.code), result);
+    }
   }
 }
 
 const codeOf = (op: (typeof resultCodes)[number]): number => resultCodes.indexOf(op);
-
-function writeDenoResult(
-  writer: Writer,
-  { revision, failedChecks, rejected }: DenoWriteResult,
-): void {
-  writer.count(revision).array(failedChecks.length);
-  for (const position of failedChecks) writer.count(position);
-  if (rejected === null) writer.byte(0xc0);
-  else writer.byte(denoRejections.indexOf(rejected.why)).count(rejected.position);
-}
 
 /** A rejection with a sentence keeps its earlier stored form. */
 function writeFailure(writer: Writer, { why, position }: FailedResult): void {
@@ -179,11 +182,12 @@ function resultBytes(result: CommandResult): number {
     const text = "sentence" in why ? why.sentence : (why.key ?? "") + violation;
     return overheadBytes + text.length * bytesPerUnit;
   }
-  if (result.op === "deno") return overheadBytes * (1 + result.failedChecks.length);
   if (result.op === "batch") {
     return result.results.reduce((sum, one) => sum + resultBytes(one), overheadBytes);
   }
-  if (result.op !== "transaction") return overheadBytes;
+  if (result.op === "put" || result.op === "delete") return overheadBytes;
+  if (result.op !== "transaction")
+    return declaredResults().byOp.get(result.op)?.bytesMax?.(result) ?? overheadBytes;
   let bytes = overheadBytes;
   for (const one of result.results) {
     bytes += overheadBytes;
@@ -283,34 +287,26 @@ function writeRow(writer: Writer, row: Row): void {
 /** Null if the bytes are not a valid result. */
 export function decodeResult(bytes: Uint8Array): CommandResult | null {
   const reader = new Reader(bytes);
-  const result = readCommandResult(reader, resultCodes[reader.byte()]);
+  const result = readCommandResult(reader, reader.byte());
   return reader.isAtEnd ? result : null;
 }
 
-function readCommandResult(
-  reader: Reader,
-  op: (typeof resultCodes)[number] | undefined,
-): CommandResult | null {
+function readCommandResult(reader: Reader, code: number): CommandResult | null {
+  const op = resultCodes[code];
   switch (op) {
     case undefined:
     case "":
-      return null;
+      return declaredResults().byCode.get(code)?.read(reader) ?? null;
     case "put":
       return { op, created: reader.boolean(), revision: readIndex(reader) };
     case "delete":
       return { op, deleted: reader.boolean() ? 1 : 0, revision: readIndex(reader) };
-    case "series": {
-      const deleted = reader.count();
-      return { op, deleted, more: reader.boolean(), revision: readIndex(reader) };
-    }
     case "failed":
       return readSentence(reader);
     case "rejected":
       return readRejection(reader);
     case "batch":
       return { op, results: reader.list(batchTransactionsMax, readBatchedResult) };
-    case "deno":
-      return readDenoResult(reader);
     case "large": {
       const revision = readIndex(reader);
       const [succeeded, hasWrites] = [reader.boolean(), reader.boolean()];
@@ -327,20 +323,9 @@ function readCommandResult(
 }
 
 function readBatchedResult(reader: Reader): BatchedResult | null {
-  const op = resultCodes[reader.byte()];
-  const result = op === "batch" ? null : readCommandResult(reader, op);
+  const code = reader.byte();
+  const result = resultCodes[code] === "batch" ? null : readCommandResult(reader, code);
   return result?.op === "transaction" || result?.op === "failed" ? result : null;
-}
-
-function readDenoResult(reader: Reader): DenoWriteResult | null {
-  const revision = readIndex(reader);
-  const failedChecks = reader.list(denoChecksMax, () => reader.count(denoChecksMax));
-  if (reader.skipNil()) return { op: "deno", revision, failedChecks, rejected: null };
-  const why = denoRejections[reader.byte()];
-  const position = reader.count(denoMutationsMax);
-  return why === undefined
-    ? null
-    : { op: "deno", revision, failedChecks, rejected: { why, position } };
 }
 
 function readSentence(reader: Reader): FailedResult | null {

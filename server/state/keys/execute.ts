@@ -10,7 +10,7 @@
  * A layer may write rows of its own, reject values (`Rows.checks`), and offer a table to operations (`Rows.tableOf`).
  */
 
-import { assert, unreachable } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import type { LogEntry, Index } from "../../raft/entry.ts";
 import {
   batchResultBytesMax,
@@ -18,7 +18,7 @@ import {
   type BatchedResult,
   type BatchResult,
 } from "../commands/batch.ts";
-import { linkOf } from "../commands/command-codec.ts";
+import { linkOf, type CommandCodec } from "../commands/command-codec.ts";
 import type {
   Command,
   CommandResult,
@@ -26,7 +26,6 @@ import type {
   PlainCommand,
   PutCommand,
 } from "../commands/command.ts";
-import { writeDeno } from "../../domains/deno/state/deno-execution.ts";
 import { expire } from "./expire.ts";
 import { findRequest } from "./joined-results.ts";
 import { decodeResult } from "../commands/result-codec.ts";
@@ -62,6 +61,26 @@ export interface DeclaresLayer {
 
 const layers = domainTable((domains: readonly DeclaresLayer[]) =>
   domains.flatMap(({ layer }) => layer ?? []),
+);
+
+/**
+ * A whole command that a domain adds to the machine of the keys. It runs on the layers, and may have an idempotency key. Prefer an
+ * operation of a transaction, because that can commit together with other operations.
+ */
+export interface DeclaredCommand<
+  Own extends PlainCommand = PlainCommand,
+> extends CommandCodec<Own> {
+  /** The domain declares the stored form of the result too (`../commands/result-codec.ts`). */
+  run(rows: Rows, command: Own, revision: Index): CommandResult;
+}
+
+export interface DeclaresCommands {
+  readonly commands?: readonly DeclaredCommand[];
+}
+
+const commands = domainTable(
+  (domains: readonly DeclaresCommands[]) =>
+    new Map(domains.flatMap((each) => each.commands ?? []).map((each) => [each.op, each])),
 );
 
 /** Runs a command through all layers, on any rows. */
@@ -194,9 +213,11 @@ export function executePlain(
       });
     case "batch":
       return executeBatch(rows, command, execution);
-    case "deno":
-      return writeDeno(rows, command, revision);
     default:
-      return unreachable(command);
+      return must(commands().get(command.op), "a domain declares the command").run(
+        rows,
+        command,
+        revision,
+      );
   }
 }

@@ -121,11 +121,11 @@ export function count(
   query: CountQuery,
   isCounted?: (key: string) => boolean,
 ): CountResult {
-  const { range, limit, withJobs = false } = query;
+  const { range, limit, withAddresses = false } = query;
   const effort = effortOf(query);
   let scanned = 0;
   let found = 0;
-  const options = { reverse: false, keysOnly: true, indexOnly: true, withJobs, effort };
+  const options = { reverse: false, keysOnly: true, indexOnly: true, withAddresses, effort };
   for (const { key } of reader.scan(range, options)) {
     if (scanned++ === limit) return { type: "count", count: found, rest: { ...range, start: key } };
     if (isCounted?.(key) ?? true) found++;

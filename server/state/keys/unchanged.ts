@@ -4,49 +4,48 @@
  */
 
 import { compareKeys, type KeyRange } from "../commands/key-range.ts";
-import type { ListState } from "../commands/list-state.ts";
-import { indexListIn, isSameIndex } from "../../domains/indexes/state/index-list.ts";
-import { indexListKey, keyOfEntry } from "../../domains/indexes/state/index-rows.ts";
-import { entryRange, IndexView } from "../../domains/indexes/state/index-view.ts";
+import type { ListState, ListedIndex, ListedIndexForm } from "../commands/list-state.ts";
 import type { RangeNeed, StagesNeed } from "../port/prefetch.ts";
 import type { RowReader, Rows } from "../rows/rows.ts";
-import { needOfIndexScan } from "../../domains/indexes/state/index-query-needs.ts";
+import { domainTable } from "../../base/domain-tables.ts";
+import { must } from "../../base/assert.ts";
 
-/** The keys of the list, or the entries of its index. Null unless that index is ready. */
-function scannedRange(rows: RowReader, { range, index: query }: ListState): KeyRange | null {
-  if (query === null) return range;
-  const index = indexListIn(rows).indexes.find((each) => isSameIndex(each, query));
-  return index?.isReady === true ? entryRange(index.id, query) : null;
+/** Decides the condition for the lists that a domain keeps in an order of its own. Each listed key has an *entry* in that order. */
+export interface IndexedLists extends ListedIndexForm {
+  /** The range of the entries. Null if the order is not complete, so that the condition does not hold. */
+  rangeOf(rows: RowReader, index: ListedIndex): KeyRange | null;
+  /** Rows whose scan yields each entry with the revision of its key. */
+  entriesIn(rows: Rows): RowReader;
+  keyOf(entry: string): string;
+  /** The rows to prefetch. `scan` is the need that the list would have if it were a range of keys. */
+  needOf(index: ListedIndex, scan: RangeNeed): StagesNeed;
 }
+
+const declared = domainTable((domains: readonly { readonly indexedLists?: IndexedLists }[]) =>
+  domains.flatMap(({ indexedLists }) => indexedLists ?? []),
+);
+
+const listsOf = (index: ListedIndex): IndexedLists =>
+  must(
+    declared().find((each) => each.accepts(index)),
+    "a valid condition has a domain",
+  );
 
 export function isUnchanged(rows: Rows, list: ListState): boolean {
   const { index, reverse, revision, count, last } = list;
-  const range = scannedRange(rows, list);
+  const lists = index && listsOf(index);
+  const range = index && lists ? lists.rangeOf(rows, index) : list.range;
   if (range === null) return false;
   if (compareKeys(range.start, range.end) >= 0) return count === 0;
-  const listed = index === null ? rows : new IndexView(rows);
   let found = 0;
-  for (const row of listed.scan(range, { reverse, keysOnly: true })) {
+  for (const row of (lists?.entriesIn(rows) ?? rows).scan(range, { reverse, keysOnly: true })) {
     if (++found > count || row.revision > revision) return false;
-    if (found === count && last !== null)
-      return (index === null ? row.key : keyOfEntry(row.key)) === last;
+    if (found === count && last !== null) return (lists?.keyOf(row.key) ?? row.key) === last;
   }
   return found === count;
 }
 
-export function needOfList(list: ListState): RangeNeed | StagesNeed {
-  const { range, index, reverse, count } = list;
+export function needOfList({ range, index, reverse, count }: ListState): RangeNeed | StagesNeed {
   const scan = { kind: "range", range, limit: count + 1, reverse, use: "keys" } as const;
-  if (index === null) return scan;
-  return {
-    kind: "stages",
-    rowCount: null,
-    isEarly: false,
-    *stages(rows, keysMax) {
-      yield [{ kind: "key", key: indexListKey, use: "read" }];
-      const entries = scannedRange(rows, list);
-      if (entries !== null && compareKeys(entries.start, entries.end) < 0)
-        yield* needOfIndexScan({ ...scan, range: entries }).stages(rows, keysMax);
-    },
-  };
+  return index === null ? scan : listsOf(index).needOf(index, scan);
 }

@@ -1,19 +1,35 @@
 /** The condition `unchanged` as JSON: `{"prefix": "a/", "unchanged": {"revision": 7, "count": 2}}`. */
 
-import { invalidPartOf, listedKeysMax, type ListedIndex } from "../../state/commands/list-state.ts";
+import { listedKeysMax, type ListedIndex } from "../../state/commands/list-state.ts";
 import { afterEveryKey } from "../../state/commands/key-range.ts";
 import type { TransactionCondition } from "../../state/commands/transaction.ts";
 import { rangeOf } from "../options.ts";
 import type { Fields } from "./json-fields.ts";
+import { domainTable } from "../../base/domain-tables.ts";
+import type { IndexedLists } from "../../state/keys/unchanged.ts";
 
 type ListCondition = Extract<TransactionCondition, { kind: "unchanged" }>;
+
+export interface IndexedListsJson extends IndexedLists {
+  /** Reads the fields of `unchanged` that select the keys. Null if they name no list of the domain. */
+  read(fields: Fields, prefix: string): ListedIndex | null;
+}
+
+export interface DeclaresIndexedLists {
+  readonly indexedLists?: IndexedListsJson;
+}
+
+const declared = domainTable((domains: readonly DeclaresIndexedLists[]) =>
+  domains.flatMap(({ indexedLists }) => indexedLists ?? []),
+);
 
 export function readListCondition(outer: Fields): ListCondition {
   const prefix = outer.hasInAnyForm("prefix") ? outer.key("prefix", true) : "";
   const not = outer.boolean("not", false);
   const fields = outer.object("unchanged");
   outer.end();
-  const index = fields.has("fields") ? readIndex(fields, prefix) : null;
+  let index: ListedIndex | null = null;
+  for (const lists of declared()) index ??= lists.read(fields, prefix);
   const bound = (name: string) =>
     index === null && fields.hasInAnyForm(name) ? { [name]: fields.key(name, true) } : {};
   const list = {
@@ -27,21 +43,6 @@ export function readListCondition(outer: Fields): ListCondition {
   if (list.last !== null && list.count === 0) fields.fail("last", "needs a `count` of at least 1");
   fields.end();
   return { kind: "unchanged", key: list.range.start, not, list };
-}
-
-function readIndex(fields: Fields, prefix: string): ListedIndex {
-  const index = {
-    prefix,
-    fields: fields.get("fields"),
-    flat: fields.boolean("flat", false),
-    unique: fields.boolean("unique", false),
-    equals: fields.get("equals") ?? [],
-    start: fields.get("start"),
-    end: fields.get("end"),
-  };
-  const invalid = invalidPartOf(index);
-  if (invalid === undefined) return index as ListedIndex;
-  return fields.wrong(invalid, "the value of the query of the index, as JSON");
 }
 
 /** The JSON that `readListCondition` reads. */

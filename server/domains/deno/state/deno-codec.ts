@@ -16,13 +16,18 @@ import {
   type DenoMutation,
   type DenoValue,
   type DenoWriteCommand,
+  denoRejections,
+  type DenoWriteResult,
 } from "./deno-write.ts";
 import { Writer, type Reader } from "../../../state/commands/msgpack.ts";
 import { valueBytesMax } from "../../../state/commands/row.ts";
+import type { CommandCodec } from "../../../state/commands/command-codec.ts";
+import type { ResultCodec } from "../../../state/commands/result-codec.ts";
+import { index } from "../../../raft/entry.ts";
 
-export const denoCode = 7;
+const denoCode = 7;
 /** `[11, after or nil, hasNext, database, checks, mutations]`: a write in a chain. */
-export const linkedDenoCode = 11;
+const linkedDenoCode = 11;
 
 /** The position of a name is its code. Position 0 is not used. */
 const mutationCodes = ["", "set", "delete", "sum", "max", "min", "setStamped", "enqueue"] as const;
@@ -32,12 +37,26 @@ const encodingCodes = ["", "v8", "u64", "bytes"] as const;
 /** Maximum bytes of a check or a mutation besides its key and its values. */
 const overheadBytes = 64;
 
-export function encodeDenoWrite({
-  database,
-  checks,
-  mutations,
-  link,
-}: DenoWriteCommand): Uint8Array {
+export const denoCodec: CommandCodec<DenoWriteCommand> = {
+  op: "deno",
+  noun: "write to a database",
+  forms: [
+    { code: denoCode, fields: 4, read: readDenoWrite },
+    { code: linkedDenoCode, fields: 6, read: readLinkedDenoWrite, isLinked: true },
+  ],
+  encode: encodeDenoWrite,
+  takesRoom: ({ mutations }) => mutations.some(({ op }) => op !== "delete"),
+};
+
+export const denoResultCodec: ResultCodec<DenoWriteResult> = {
+  op: "deno",
+  code: 7,
+  bytesMax: ({ failedChecks }) => overheadBytes * (1 + failedChecks.length),
+  write: writeDenoResult,
+  read: readDenoResult,
+};
+
+function encodeDenoWrite({ database, checks, mutations, link }: DenoWriteCommand): Uint8Array {
   let bytes = overheadBytes + database.length;
   if (link !== undefined) bytes += overheadBytes + (link.after?.length ?? 0);
   for (const { key } of checks) bytes += overheadBytes + key.length;
@@ -73,7 +92,7 @@ function writeMutation(writer: Writer, mutation: DenoMutation): void {
 }
 
 /** `reader` is behind the code. Null if the fields are invalid. */
-export function readDenoWrite(reader: Reader): DenoWriteCommand | null {
+function readDenoWrite(reader: Reader): DenoWriteCommand | null {
   const database = reader.text(denoNameBytesMax) ?? "";
   const checks = reader.list(denoChecksMax, () => ({
     key: readKey(reader),
@@ -85,7 +104,7 @@ export function readDenoWrite(reader: Reader): DenoWriteCommand | null {
 }
 
 /** Reads a write in a chain after its code. Null if the bytes are not valid. */
-export function readLinkedDenoWrite(reader: Reader): DenoWriteCommand | null {
+function readLinkedDenoWrite(reader: Reader): DenoWriteCommand | null {
   const link = { after: reader.textOrNil(requestKeyBytesMax), hasNext: reader.boolean() };
   const write = readDenoWrite(reader);
   return write === null || link.after === "" ? null : { ...write, link };
@@ -121,4 +140,25 @@ function readValue(reader: Reader): DenoValue {
   const data = readBytes(reader);
   if (encoding === "u64" && data.byteLength !== 8) reader.fail();
   return { encoding: encoding === "v8" ? null : encoding, data };
+}
+
+function writeDenoResult(
+  writer: Writer,
+  { revision, failedChecks, rejected }: DenoWriteResult,
+): void {
+  writer.count(revision).array(failedChecks.length);
+  for (const position of failedChecks) writer.count(position);
+  if (rejected === null) writer.byte(0xc0);
+  else writer.byte(denoRejections.indexOf(rejected.why)).count(rejected.position);
+}
+
+function readDenoResult(reader: Reader): DenoWriteResult | null {
+  const revision = index(reader.count());
+  const failedChecks = reader.list(denoChecksMax, () => reader.count(denoChecksMax));
+  if (reader.skipNil()) return { op: "deno", revision, failedChecks, rejected: null };
+  const why = denoRejections[reader.byte()];
+  const position = reader.count(denoMutationsMax);
+  return why === undefined
+    ? null
+    : { op: "deno", revision, failedChecks, rejected: { why, position } };
 }

@@ -17,6 +17,10 @@ import {
 } from "./deno-write.ts";
 import { hasRoomFor, Overlay, type RowReader, type Rows } from "../../../state/rows/rows.ts";
 import { readV8Number, writeV8Number } from "./v8-number.ts";
+import type { DeclaredCommand } from "../../../state/keys/execute.ts";
+import { denoCodec } from "./deno-codec.ts";
+
+export const denoCommand: DeclaredCommand<DenoWriteCommand> = { ...denoCodec, run: writeDeno };
 
 export function writeDeno(
   rows: Rows,

@@ -121,3 +121,12 @@ export const bytesOfText = (text: ByteText): Uint8Array => Buffer.from(text, "la
 /** A versionstamp has 10 bytes, of which the last two are zero. */
 export const versionstampText = (revision: number): string =>
   `${revision.toString(16).padStart(16, "0")}0000`;
+
+declare module "../../../state/commands/command.ts" {
+  interface PlainCommands {
+    deno: DenoWriteCommand;
+  }
+  interface CommandResults {
+    deno: DenoWriteResult;
+  }
+}

@@ -3,14 +3,13 @@
  * limits of time and memory. The view shows each entry with the row that it leads to, and hides dead entries.
  */
 
-import type { Query } from "../../../state/commands/command.ts";
 import type { FieldValue } from "./field-index.ts";
 import { afterPrefix, type KeyRange } from "../../../state/commands/key-range.ts";
 import { noBytes, type Row } from "../../../state/commands/row.ts";
 import { RowsLayer } from "../../../state/rows/rows-layer.ts";
 import type { Rows, ScanOptions } from "../../../state/rows/rows.ts";
 import { encodeField, typePrefixOf } from "./field-encoding.ts";
-import { entriesPrefix, idOfEntry, indexRowsPrefix, keyOfEntry } from "./index-rows.ts";
+import { entriesPrefix, idOfEntry, keyOfEntry } from "./index-rows.ts";
 import { mayHaveDeadEntries } from "./removed-keys.ts";
 
 export interface FieldSelection {
@@ -30,10 +29,6 @@ export function entryRange(id: number, { equals, start, end }: FieldSelection): 
     end: end === undefined ? afterPrefix(all) : fixed + encodeField(end),
   };
 }
-
-export const readsIndex = (query: Query): boolean =>
-  (query.type === "list" || query.type === "count") &&
-  query.range.start.startsWith(indexRowsPrefix);
 
 /** The search for a row takes as long as skipping about this many deleted rows in a scan (`ScanEffort`). */
 export const searchEffort = 9;

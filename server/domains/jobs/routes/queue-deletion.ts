@@ -31,7 +31,7 @@ import { ofQueue } from "../store/fields.ts";
 
 interface Part {
   readonly prefix: string;
-  readonly listing?: Pick<ListRowsOptions, "keysOnly" | "withJobs" | "reverse">;
+  readonly listing?: Pick<ListRowsOptions, "keysOnly" | "withAddresses" | "reverse">;
   /** The keys to delete for a listed row. A program may have put other keys there. `isJob` says whether a job has a key as its value. */
   readonly keysOf: (row: Row, isJob: (key: string) => boolean) => string[];
 }
@@ -45,7 +45,7 @@ const partsOf = (name: string): Part[] =>
     return [
       {
         prefix: values,
-        listing: { keysOnly: true, withJobs: true },
+        listing: { keysOnly: true, withAddresses: true },
         keysOf: ({ key }, isJob) => (isJob(key) || isLeftByJob(key) ? [key] : []),
       },
       {

@@ -26,19 +26,9 @@ export function keepJobHistory(rows: Rows, revision: Index): void {
 export const hasGapsInHistory = (key: string): boolean =>
   key.startsWith("\0job") || key.startsWith(orderPrefix);
 
-export class JobsUnknown extends Error {
-  override name = "JobsUnknown";
-  readonly queue: string;
-
-  constructor(queue: string) {
-    super("the history lacks changes of jobs");
-    this.queue = queue;
-  }
-}
-
-/** The queue must have had records at `revision`. Throws a `JobsUnknown`. */
-export function requireJobsAt(newest: RowReader, queue: string, revision: number): void {
+/** The queue must have had records at `revision`. */
+export function areJobsKnownAt(newest: RowReader, queue: string, revision: number): boolean {
   const keptSince = newest.revisions(jobHistoryKey)?.createRevision ?? Infinity;
   const changed = newest.revisions(orderKeyOf(queue))?.revision ?? Infinity;
-  if (Math.min(keptSince, changed) > revision) throw new JobsUnknown(queue);
+  return Math.min(keptSince, changed) <= revision;
 }

@@ -110,7 +110,7 @@ export class JobView extends RowsLayer {
 
   override scan(range: KeyRange, options: ScanOptions): Iterable<Row> {
     const own = duePrefixOf(range);
-    if (own === null && options.withJobs !== true) return super.scan(range, options);
+    if (own === null && options.withAddresses !== true) return super.scan(range, options);
     const states = this.#statesIn(
       own === null ? prefixesIn(this.#rows, range) : [own],
       range,

@@ -59,7 +59,7 @@ interface CountAccess {
 }
 
 /** A program may have put other keys among the jobs. */
-const ofJobs = { onlyJobs: true, ...local };
+const ofJobs = { onlyAddresses: true, ...local };
 
 interface Survey extends QueueLanes {
   readonly clocks: JobClocks;

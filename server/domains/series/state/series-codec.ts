@@ -33,7 +33,10 @@ import {
   type LengthenSeriesCommand,
   type SeriesCommand,
   type SeriesValue,
+  type SeriesResult,
 } from "./series-command.ts";
+import type { ResultCodec } from "../../../state/commands/result-codec.ts";
+import { index } from "../../../raft/entry.ts";
 
 const addCode = 1;
 const deleteCode = 2;
@@ -170,3 +173,17 @@ function readBucket(reader: Reader, sum: number): Bucket {
 
 const areBounded = ({ count, min, max, sum }: Bucket): boolean =>
   count > 0 && [min, max, sum].every((number) => Math.abs(number) <= seriesNumberMax);
+
+export const seriesResultCodec: ResultCodec<SeriesResult> = {
+  op: "series",
+  code: 6,
+  write(writer, { deleted, more, revision }) {
+    writer.count(deleted).boolean(more).count(revision);
+  },
+  read: (reader) => ({
+    op: "series",
+    deleted: reader.count(),
+    more: reader.boolean(),
+    revision: index(reader.count()),
+  }),
+};

@@ -136,3 +136,13 @@ export const bucketOf = (value: number): Bucket => ({
   sum: value,
   squares: value * value,
 });
+
+declare module "../../../state/commands/command.ts" {
+  interface CommandResults {
+    series: SeriesResult;
+  }
+  interface Queries {
+    series: { query: SeriesQuery; result: SeriesPointsResult };
+    "series-names": { query: SeriesNamesQuery; result: SeriesNamesResult };
+  }
+}

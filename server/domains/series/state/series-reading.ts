@@ -15,6 +15,7 @@ import { OpenBuckets } from "./open-buckets.ts";
 import { pendingValuesOf } from "./pending-reading.ts";
 import { levels, type Level } from "./series-levels.ts";
 import { pageBuckets, pageKey, pageOfKey, seriesKey } from "./series-rows.ts";
+import type { DeclaredQuery } from "../../../state/declared/query.ts";
 
 const noValues: Bucket = { count: 0, min: 0, max: 0, sum: 0, squares: 0 };
 
@@ -77,3 +78,12 @@ function pointsOf(
   }
   return points;
 }
+
+/** One bucket of a series. */
+export const seriesPointBytes = 128;
+
+export const pointsQuery: DeclaredQuery<"series"> = {
+  type: "series",
+  answer: lookUpSeries,
+  bytesOf: ({ points }) => (points?.length ?? 0) * seriesPointBytes,
+};

@@ -47,9 +47,9 @@ import {
   wrongValues,
 } from "./checks.ts";
 import { planOf } from "./plan.ts";
-import { seriesPointBytes } from "../../../state/commands/result-bytes.ts";
 import type { ResponseBudget } from "../../../budget/response-budget.ts";
 import { delay } from "../../../base/delay.ts";
+import { seriesPointBytes } from "../state/series-reading.ts";
 
 export interface ReplicaSeriesOptions {
   readonly clock: Pick<Clock, "wallMs" | "after">;

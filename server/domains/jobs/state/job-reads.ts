@@ -1,0 +1,49 @@
+/** Chooses the queries that see jobs in their key form (`job-view.ts`), and counts jobs without reading their records. */
+
+import type { View } from "../../../state/declared/view.ts";
+import type { CountQuery, CountResult, Query } from "../../../state/commands/command.ts";
+import { count } from "../../../state/keys/listing.ts";
+import { isHidden } from "../../../state/rows/hidden-rows.ts";
+import { RedirectedReads } from "../../../state/rows/rows-layer.ts";
+import type { RowReader } from "../../../state/rows/rows.ts";
+import { JobListing } from "./job-listing.ts";
+import { isMigrating } from "./job-migration.ts";
+import { recordPrefix } from "./job-record.ts";
+import { duePrefixOf, mayBeOfJob, partsOfToken } from "./job-rows.ts";
+import { JobView } from "./job-view.ts";
+
+export const listsJobs = (query: Query): boolean =>
+  query.type === "list" && query.withAddresses === true;
+
+export const jobReads: View = {
+  concerns(query) {
+    if (query.type === "get") return mayBeOfJob(query.key);
+    if (query.type !== "list" && query.type !== "count") return query.type === "transaction";
+    if (query.withAddresses === true || (query.type === "count" && query.onlyAddresses === true))
+      return true;
+    const { range } = query;
+    // No listing may keep records, because their changes are not reported.
+    return isHidden(range.start)
+      ? range.start.startsWith(recordPrefix)
+      : duePrefixOf(range) !== null;
+  },
+  over(rows, query) {
+    if (listsJobs(query)) return new RedirectedReads(rows, new JobListing(rows));
+    return query.type === "count" && query.withAddresses !== true ? rows : new JobView(rows);
+  },
+  count(query, { shown, stored }) {
+    const { range, onlyAddresses = false, withAddresses = false } = query;
+    const keys = onlyAddresses ? countKeyedJobs(shown, query) : count(shown, query);
+    if ((withAddresses && !onlyAddresses) || duePrefixOf(range) === null) return keys;
+    // Adds the records in the part of the range that the count of keys has covered.
+    const counted = { start: range.start, end: keys.rest?.start ?? range.end };
+    return { ...keys, count: keys.count + new JobView(stored).countJobs(counted) };
+  },
+};
+
+/** Counts the jobs that are still stored as keys. It reads no values, so it also counts a plain key whose name ends in a token. */
+function countKeyedJobs(rows: RowReader, query: CountQuery): CountResult {
+  if (!isMigrating(rows)) return { type: "count", count: 0, rest: null };
+  const tokenAt = duePrefixOf(query.range)?.length;
+  return count(rows, query, (key) => partsOfToken(key.slice(tokenAt)) !== null);
+}

@@ -1,0 +1,22 @@
+/** Shows jobs in a listing at a revision, which is how an export reads its later pages (`../state/job-history.ts`). */
+
+import { PastUnknown, type PastView } from "../../../replica/requests/past-reads.ts";
+import { badRequest, shownValue, type Failure } from "../../../store/failure.ts";
+import { areJobsKnownAt } from "../state/job-history.ts";
+import { JobListing } from "../state/job-listing.ts";
+import { listsJobs } from "../state/job-reads.ts";
+
+export const pastJobs: PastView = (past, query, { newest, revision }) => {
+  if (!listsJobs(query)) return past;
+  return new JobListing(past, (queue) => {
+    if (!areJobsKnownAt(newest, queue, revision))
+      throw new PastUnknown(unknownJobs(queue, revision));
+  });
+};
+
+const unknownJobs = (queue: string, revision: number): Failure =>
+  badRequest(
+    `the jobs of the queue ${shownValue(queue)} have changed since revision ${revision}, and the history does not have them; ` +
+      "this export cannot continue; export again from the start, with kv 2.0 or later",
+    "jobs",
+  );
