@@ -18,9 +18,7 @@ import {
   streamOperation,
   type StreamOperation,
 } from "../../server/domains/streams/state/stream.ts";
-import { indexListIn } from "../../server/domains/indexes/state/index-list.ts";
 import { indexListKey } from "../../server/domains/indexes/state/index-rows.ts";
-import { checksOf } from "../../server/domains/indexes/state/strict-indexes.ts";
 import { newestRules } from "../../server/state/keys/newest-rules.ts";
 import { index } from "../../server/raft/entry.ts";
 import { deadlinesMax } from "../../server/state/earlier/deadline-limit.ts";
@@ -199,12 +197,11 @@ function rememberedNow(then: readonly TransactionOperation[]): Uint8Array {
   const indexes = [true, false].map((unique, id) => ({ ...definition, unique, id }));
   const list = utf8(JSON.stringify({ lastId: 1, indexes, dropped: [] }));
   rows.put({ key: indexListKey, value: list, contentType: null }, index(1));
-  const rules = then === tooDeep ? shallowIndexRules : newestRules().indexes;
-  Object.assign(rows, { checks: checksOf(rows, indexListIn(rows).indexes, rules) });
+  const rules = { ...newestRules(), ...(then === tooDeep && { indexes: shallowIndexRules }) };
   const once = { op: "transaction", conditions: [], then, otherwise: [] } as const;
   const fingerprint = new Uint8Array(fingerprintBytes);
   const command: Command = { op: "once", requestKey: "r", fingerprint, command: once };
-  execute(rows, requests, { command, entry: { index: index(9), timeMs: 1 }, rules: newestRules() });
+  execute(rows, requests, { command, entry: { index: index(9), timeMs: 1 }, rules });
   return requests.find("r")?.answer ?? none;
 }
 

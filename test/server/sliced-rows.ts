@@ -1,5 +1,6 @@
 /** Lets a store list and count as a node does, in very small slices, over rows of which many are deleted. */
 
+import "../../server/app/domains.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { index } from "../../server/raft/entry.ts";
 import { RangeReads } from "../../server/replica/requests/range-reads.ts";

@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../../server/app/domains.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
 import { RangeReads } from "../../../../server/replica/requests/range-reads.ts";
 import { index } from "../../../../server/raft/entry.ts";
