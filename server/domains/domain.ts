@@ -1,6 +1,7 @@
 /** Everything that a domain declares. `server/app/domains.ts` lists the domains, and the core knows them only through that list. */
 
 import type { Declaration } from "../api/operations/command.ts";
+import type { DeclaresNeeds } from "../state/keys/declared-needs.ts";
 import type { DeclaresRules } from "../state/keys/newest-rules.ts";
 import type { DeclaresLayer, DeclaresCommands } from "../state/keys/execute.ts";
 import type { DeclaresMachine } from "../state/declared/machine.ts";
@@ -13,6 +14,7 @@ import type { DeclaresPastView } from "../replica/requests/past-reads.ts";
 
 export interface Domain
   extends
+    DeclaresNeeds,
     DeclaresRules,
     DeclaresLayer,
     DeclaresMachine,

@@ -94,6 +94,7 @@ const catalog: Machine = {
   effectOf: () => noEffect,
   isRepeatable: () => false,
   describe: () => ({ operation: "catalog", keys: [] }),
+  needsOf: () => [],
 };
 
 const machines = domainTable((domains: readonly DeclaresMachine[]) => {

@@ -18,7 +18,7 @@ function objectsPerPut(scene: Scene): number {
   new EntryTimes(nodeId(1)).received(entries, nodeId(2), 1);
   encodeRun(entries, { offset: 0, salt: 1, chain: 1, syncedOffset: 0 }, Buffer.alloc(1 << 20));
   for (const entry of entries) {
-    needsOfEntry(entry, []);
+    needsOfEntry(entry, scene.store);
     scene.store.apply(entry);
   }
   scene.store.flush();

@@ -4,9 +4,11 @@ import type { Domain } from "../domain.ts";
 import { denoDeclarations } from "./routes/operations.ts";
 import { denoCommand } from "./state/deno-execution.ts";
 import { denoResultCodec } from "./state/deno-codec.ts";
+import { denoWriteNeeds } from "./state/deno-needs.ts";
 
 export const deno: Domain = {
   name: "deno",
+  needs: denoWriteNeeds,
   keyspaceDeclarations: denoDeclarations,
   commands: [denoCommand],
   results: [denoResultCodec],

@@ -8,9 +8,11 @@ import { indexMachine } from "./state/index-machine.ts";
 import { indexSliceKinds } from "./store/slice-kinds.ts";
 import { indexReads } from "./state/index-reads.ts";
 import { indexedLists } from "./store/listed-index.ts";
+import { fieldIndexNeeds } from "./state/index-write-needs.ts";
 
 export const indexes: Domain = {
   name: "indexes",
+  needs: fieldIndexNeeds,
   keyspaceDeclarations: indexDeclarations,
   rules: { indexes: indexRules },
   layer: indexLayer,

@@ -2,8 +2,10 @@
 
 import type { Domain } from "../domain.ts";
 import { leaseDeclarations } from "./operations.ts";
+import { leaseNeeds } from "../../state/keys/key-needs.ts";
 
 export const leases: Domain = {
   name: "leases",
+  needs: leaseNeeds,
   keyspaceDeclarations: leaseDeclarations,
 };

@@ -4,9 +4,11 @@ import type { Domain } from "../domain.ts";
 import { streamToolDeclarations } from "./routes/commands.ts";
 import { streamDeclarations } from "./routes/operations.ts";
 import { streamRules } from "./state/stream-operation.ts";
+import { streamNeeds } from "./state/stream-needs.ts";
 
 export const streams: Domain = {
   name: "streams",
+  needs: streamNeeds,
   keyspaceDeclarations: [...streamDeclarations, ...streamToolDeclarations],
   rules: streamRules,
 };

@@ -2,12 +2,11 @@
  * Fetches the rows of log entries before they are applied (`server/state/port/prefetch.ts`).
  *
  * While the state is cold, the keys of an entry are fetched as soon as the entry is in the log. So the reads of many entries
- * overlap with each other and with the sync. The rows of a range, of a lease, of expiry and of a slice for an index depend on
+ * overlap with each other and with the sync. The rows of a range, of a lease, of expiry and of most rehearsals depend on
  * earlier entries, so they are fetched when their entry is the next one.
  */
 
 import { index, type LogEntry, type Term } from "../../raft/entry.ts";
-import { indexListIn } from "../../domains/indexes/state/index-list.ts";
 import type { Fetching, Need } from "../../state/port/prefetch.ts";
 import { needsOfEntry } from "../../state/needs.ts";
 import type { ReplicaParts } from "./replica-options.ts";
@@ -83,7 +82,7 @@ export class EntryFetches {
   }
 
   #needsOf(entry: LogEntry): Need[] {
-    return needsOfEntry(entry, this.#options.machine.readRows(indexListIn).indexes);
+    return needsOfEntry(entry, this.#options.machine);
   }
 
   #add(entry: LogEntry, needCount: number, late: readonly Need[]): EntryFetch {

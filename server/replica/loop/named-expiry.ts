@@ -4,7 +4,7 @@
  *
  *     incr a, touch b   ─►   expire [a, b], incr a, touch b
  *
- * The `expire` also names the values that puts claim in unique indexes, so that an overdue key holds none.
+ * The `expire` also names what the values of puts claim, as in a unique index, so that an overdue key holds no claim.
  *
  * The leader does not look at these rows, because they may be on the disk, and entries in flight may change them.
  * The deletion has an entry of its own, because watchers get only the last change of a key in an entry.
@@ -21,10 +21,9 @@ import {
   machineNumbers,
   readCommandHeader,
 } from "../../state/commands/command-header.ts";
-import { indexListIn } from "../../domains/indexes/state/index-list.ts";
-import { expireCommandsOf, namedClaimsIn, namedKeysIn } from "../../state/keys/expire.ts";
-import { needsOfCommand } from "../../state/needs.ts";
-import type { Need } from "../../state/port/prefetch.ts";
+import type { Command } from "../../state/commands/command.ts";
+import { expireCommandsOf } from "../../state/keys/expire.ts";
+import { namedKeysOf } from "../../state/keys/named-keys.ts";
 import type { ReplicaParts } from "./replica-options.ts";
 
 export type NamedExpiryOptions = Pick<
@@ -69,7 +68,7 @@ export class NamedExpiry {
     const keys = names ? this.#namesIn(frames.filter((frame) => !isExpiry(frame))) : [];
     const { wallMs } = deadlines.now;
     if (wallMs === undefined && (isNew || deadlines.dates === "waiting")) {
-      if (namedKeysIn(needsOf(frames)).length > 0 && this.#waitsForClock()) return null;
+      if (namedKeysOf(commandsIn(frames), null).length > 0 && this.#waitsForClock()) return null;
     }
     // No write of this node has the number 0, so no client gets the result.
     const header = { origin: self, runId: 0, sequence: 0 };
@@ -81,9 +80,7 @@ export class NamedExpiry {
   }
 
   #namesIn(frames: readonly Uint8Array[]): string[] {
-    const needs = needsOf(frames);
-    const { indexes } = this.#options.machine.readRows(indexListIn);
-    return [...namedKeysIn(needs), ...namedClaimsIn(needs, indexes)];
+    return this.#options.machine.readRows((rows) => namedKeysOf(commandsIn(frames), rows));
   }
 
   /** Whether entries of earlier leaders are not applied yet. Their deadlines are unknown. */
@@ -107,7 +104,8 @@ export class NamedExpiry {
   }
 }
 
-const needsOf = (frames: readonly Uint8Array[]): Need[] =>
+const commandsIn = (frames: readonly Uint8Array[]): Command[] =>
   frames
     .filter(isForKeys)
-    .flatMap((frame) => needsOfCommand(decodeCommand(frame, commandHeaderBytes), 0));
+    .map((frame) => decodeCommand(frame, commandHeaderBytes))
+    .filter((command) => command.op !== "refused" && command.op !== "newer");

@@ -27,7 +27,6 @@ import {
   machineIn,
   readCommandHeader,
 } from "../../state/commands/command-header.ts";
-import { indexListIn } from "../../domains/indexes/state/index-list.ts";
 import { hasBaseline } from "../../state/features/known-features.ts";
 import type { Fetching, Prefetcher } from "../../state/port/prefetch.ts";
 import { needsOfWrite } from "../../state/needs.ts";
@@ -180,8 +179,7 @@ export class WriteRouter {
   #prefetch(writes: readonly OfferedWrite[]): Fetching | null {
     const { machine } = this.#options;
     const { appliedTimeMs } = machine.applied;
-    const { indexes } = machine.readRows(indexListIn);
-    return machine.prefetch(writes.flatMap((write) => needsOfWrite(write, appliedTimeMs, indexes)));
+    return machine.prefetch(writes.flatMap((write) => needsOfWrite(write, appliedTimeMs, machine)));
   }
 
   #propose(frames: readonly Uint8Array[], timeMs: number): ReturnType<Raft["propose"]> {

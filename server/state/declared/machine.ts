@@ -9,6 +9,7 @@ import type { LogEntry } from "../../raft/entry.ts";
 import type { Rows } from "../rows/rows.ts";
 import type { RequestStore } from "../port/stored-requests.ts";
 import { noEffect, type EffectState, type WriteEffect } from "../keys/write-effect.ts";
+import type { Need } from "../port/prefetch.ts";
 
 export interface MachineState {
   readonly rows: Rows;
@@ -33,6 +34,8 @@ export interface Machine {
   readonly isRepeatable: (command: Uint8Array) => boolean;
   /** Names what an applied entry does, for the head of its trace. Null if the command is invalid. */
   readonly describe: (entry: LogEntry) => EntryDescription | null;
+  /** Lists the rows of an entry, for the prefetch. Default: the entry is rehearsed (`../needs.ts`). */
+  readonly needsOf?: (entry: LogEntry) => Need[];
   /** Its entries count as slices of long work, and not as traffic. Default: false. */
   readonly isBackground?: boolean;
 }

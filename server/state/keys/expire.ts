@@ -5,20 +5,13 @@
 
 import { namedKeysMax, type ExpireCommand, type ExpiredResult } from "../commands/command.ts";
 import { isOverdue, type Moment } from "../commands/dates.ts";
-import { objectIn } from "../../domains/indexes/state/field-encoding.ts";
-import { covers, type FieldIndex } from "../../domains/indexes/state/index-list.ts";
-import {
-  claimPrefixesOf,
-  holdersAt,
-  isClaimPrefix,
-} from "../../domains/indexes/state/strict-indexes.ts";
+import { holdersAt, isClaimPrefix } from "../../domains/indexes/state/strict-indexes.ts";
 import { expiredPerEntry } from "../rows/deadlines.ts";
 import { heldDatesKey, leaseOfKey } from "../rows/hidden-rows.ts";
 import type { Index } from "../../raft/entry.ts";
 import { jobOfOwner } from "../../domains/streams/state/stream-owner.ts";
 import { headOf, isHeadKey, streamOfKey } from "../../domains/streams/state/stream-rows.ts";
 import { sweepKey, sweepLater, sweepStreams } from "../../domains/streams/state/stream-sweep.ts";
-import type { Need } from "../port/prefetch.ts";
 import type { Rules } from "./newest-rules.ts";
 import type { RowReader, Rows, RowState } from "../rows/rows.ts";
 
@@ -68,20 +61,6 @@ function withHolders(rows: RowReader, names: readonly string[]): readonly string
   ];
 }
 
-/** The claims of the values that a request may store, for the keys of an `expire`. */
-export function namedClaimsIn(needs: readonly Need[], indexes: readonly FieldIndex[]): string[] {
-  const claims = new Set<string>();
-  for (const need of needs) {
-    if (need.kind !== "key" || typeof need.use === "string" || need.use.value === undefined)
-      continue;
-    const covering = indexes.filter((each) => each.unique === true && covers(each, need.key));
-    const object = covering.length === 0 ? null : objectIn(need.use.value);
-    for (const each of covering)
-      for (const prefix of claimPrefixesOf(each, object)) claims.add(prefix);
-  }
-  return [...claims];
-}
-
 /**
  * The overdue keys, the earliest first. Times to live and dates take turns, so that neither kind waits for the other.
  * The caller must delete each row, or its deadline, before it takes the next key.
@@ -104,14 +83,6 @@ export const deadlineOf = (rows: RowState, key: string): number | undefined =>
   rows.deadlines.has(key) ? rows.get(key)?.expiresMs : undefined;
 
 export const areDatesHeld = (rows: RowReader): boolean => rows.revisions(heldDatesKey) !== null;
-
-/** The keys that a request names. Leases are left out: a renewal counts until the leader has ended the lease. */
-export function namedKeysIn(needs: readonly Need[]): string[] {
-  const keys = new Set<string>();
-  for (const need of needs)
-    if (need.kind === "key" && leaseOfKey(need.key) === null) keys.add(need.key);
-  return [...keys];
-}
 
 /** The commands that delete the overdue rows among `keys`. */
 export function expireCommandsOf(keys: readonly string[]): ExpireCommand[] {

@@ -9,8 +9,8 @@
  *   if (fetching !== null) await new Promise<void>(fetching);
  *   machine.lookup(query);
  *
- * A prefetch only warms the cache. It may fetch too much or too little, and no result depends on it. If it
- * fails, or a read hangs for a second, SQLite reads by itself.
+ * `server/state/needs.ts` finds the needs of commands and queries. A prefetch only warms the cache. It may fetch too much or too
+ * little, and no result depends on it. If it fails, or a read hangs for a second, SQLite reads by itself.
  */
 
 import type { KeyRange } from "../commands/key-range.ts";

@@ -25,9 +25,14 @@ import { NewerEntry } from "../../../state/features/newer-entry.ts";
 import { executeOnce } from "../../../state/keys/once.ts";
 import { addsData } from "../../../state/keys/write-effect.ts";
 import { newestRules } from "../../../state/keys/newest-rules.ts";
+import { needOfIndexCommand } from "./index-write-needs.ts";
 
 export const indexMachine: Machine = {
   number: indexMachineNumber,
+  needsOf({ data }) {
+    const command = decodeIndexCommand(data, commandHeaderBytes);
+    return typeof command === "string" ? [] : [needOfIndexCommand(command)];
+  },
   execute({ rows, requests }, { data, index, timeMs }, rules) {
     const command = decodeIndexCommand(data, commandHeaderBytes);
     if (command === "newer") throw new NewerEntry(index);

@@ -55,6 +55,7 @@ import {
   sliceKeys,
 } from "./slices.ts";
 import { claimPrefixesOf, holdersAt, isClaimPrefix } from "./strict-indexes.ts";
+import type { DomainNeeds } from "../../../state/keys/declared-needs.ts";
 
 const keyNeed = (key: string, use: KeyNeed["use"]): KeyNeed => ({ kind: "key", key, use });
 const changedRange = (range: KeyRange, limit: number): RangeNeed => ({
@@ -69,7 +70,7 @@ const anyRow: PlannedRow = { valueBytes: 4_096 };
 const progressNeed = (id: number): KeyNeed => keyNeed(progressKey(id), anyRow);
 
 /** Adds the rows of `indexes` to the needs of a command for keys. It parses no value. */
-export function withIndexNeeds(needs: readonly Need[], indexes: readonly FieldIndex[]): Need[] {
+function withIndexNeeds(needs: readonly Need[], indexes: readonly FieldIndex[]): Need[] {
   const all = needs.map((need): Need => {
     if (need.kind !== "key") return need;
     const { key, use } = need;
@@ -120,7 +121,7 @@ const removalNeed: StagesNeed = {
 };
 
 /** The back rows that the trial of a command reads (`index-growth.ts`), and the rows of its checks. A trial without a put reads no back row. */
-export function trialNeedsOf(needs: readonly Need[], fieldIndex: FieldIndex): Need[] {
+function trialNeedsOf(needs: readonly Need[], fieldIndex: FieldIndex): Need[] {
   if (!needs.some((need) => need.kind === "key" && typeof need.use !== "string")) return [];
   const backOf = (key: string): string => backKey(fieldIndex.id, key);
   return needs.flatMap((need): Need[] => {
@@ -315,3 +316,22 @@ export const needOfIndexCommand = ({ op }: FieldIndexCommand): StagesNeed => ({
   isEarly: false,
   stages: { build, resume, sweep, clear, create, drop }[op],
 });
+
+/** The claims of a value in the unique indexes. An `expire` of a claim deletes its overdue holder. */
+function claimsOfValue(rows: RowReader, key: string, value: Uint8Array): string[] {
+  const unique = indexesOf(rows, key).filter((each) => each.unique === true);
+  const object = unique.length === 0 ? null : objectIn(value);
+  return unique.flatMap((each) => claimPrefixesOf(each, object));
+}
+
+export const fieldIndexNeeds: DomainNeeds = {
+  inEntry(needs, state) {
+    const { indexes } = state.readRows(indexListIn);
+    return indexes.length === 0 ? needs : withIndexNeeds(needs, indexes);
+  },
+  inTrial(needs, state) {
+    const { indexes } = state.readRows(indexListIn);
+    return [...needs, ...indexes.flatMap((each) => trialNeedsOf(needs, each))];
+  },
+  namesOfValue: claimsOfValue,
+};

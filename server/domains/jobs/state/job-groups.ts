@@ -123,6 +123,8 @@ interface JobGroup extends Omit<StoredJobGroup, "rest"> {
   readonly lane: string;
   /** Whether a stored field has changed in this entry. */
   isChanged: boolean;
+  /** The number of releases in this entry. */
+  releases: number;
 }
 
 /** Keeps the groups during one entry. */
@@ -174,7 +176,8 @@ export class JobGroups {
     if (jobGroup === undefined) {
       const key = jobGroupKeyOf(queue, lane);
       const { released, front } = jobGroupIn(this.#rows.get(key));
-      ofQueue.set(lane, (jobGroup = { key, queue, lane, released, front, isChanged: false }));
+      jobGroup = { key, queue, lane, released, front, isChanged: false, releases: 0 };
+      ofQueue.set(lane, jobGroup);
     }
     this.#touched.add(jobGroup);
     return jobGroup;
@@ -189,12 +192,20 @@ export class JobGroups {
       // The colon follows the digits.
       const [first] = this.#jobs.first(queue, { start: lane, end: `${lane}:` }, 1);
       const job = first === undefined ? null : this.#jobs.withToken(queue, first);
+      if (job === null && this.#rows.rehearsal !== undefined) this.#readAhead(jobGroup);
       if (job === null || released >= (job.state.groupMax ?? Infinity)) continue;
       jobGroup.front = { from: job.token, to: this.#release(job) };
+      jobGroup.releases++;
       tokens.push(jobGroup.front.to);
     }
     this.#touched.clear();
     return tokens;
+  }
+
+  /** One group can fill a whole take, one job after the other. Without this, a rehearsal would need a run for each job. */
+  #readAhead({ queue, lane, releases }: JobGroup): void {
+    for (const token of this.#jobs.first(queue, { start: lane, end: `${lane}:` }, 3 * releases))
+      this.#jobs.withToken(queue, token);
   }
 
   #release(job: Job): string {

@@ -43,9 +43,6 @@ const rootNumber = 0;
 export const orderKeyOf = (queue: string, number = rootNumber): string =>
   `${orderPrefix}${queue}\0${number.toString(16).padStart(12, "0")}`;
 
-/** New nodes are stored just before this key. */
-export const lastOrderKeyOf = (queue: string): string => orderKeyOf(queue, 16 ** 12 - 1);
-
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -108,36 +105,6 @@ function childFor({ tokens }: OrderNode, token: string): number {
 
 const countOf = ({ tokens, children, counts }: OrderNode): number =>
   children === null ? tokens.length : counts.reduce((sum, count) => sum + count, 0);
-
-/** The first `count` tokens of a range. With 0, only the place of its start. */
-export interface TokenSearch {
-  readonly range: TokenRange;
-  readonly count: number;
-}
-
-/** One level of a search, for a prefetch: the tokens that a leaf has, or the children that may have some. */
-export function belowNode(
-  bytes: Uint8Array,
-  { range: { start, end }, count }: TokenSearch,
-): { readonly tokens: string[]; readonly children: { number: number; count: number }[] } {
-  const node = nodeIn(bytes);
-  const { tokens, children, counts } = node;
-  if (children === null) {
-    const from = placeIn(tokens, start, 0);
-    return {
-      tokens: tokens.slice(from, Math.min(from + count, placeIn(tokens, end, 0))),
-      children: [],
-    };
-  }
-  const first = childFor(node, start);
-  // All tokens of the first child may be before the range, so they do not count.
-  const found = [{ number: children[first] as number, count }];
-  for (let at = first + 1; at < tokens.length && count > 0 && (tokens[at] as string) < end; at++) {
-    found.push({ number: children[at] as number, count });
-    count -= counts[at] as number;
-  }
-  return { tokens: [], children: found };
-}
 
 /** The order of a queue during one entry or one query. */
 export class JobOrder {
@@ -213,6 +180,21 @@ export class JobOrder {
       node = this.#node(node.children[at] as number);
     }
     return count + placeIn(node.tokens, token, 0);
+  }
+
+  /** Asks for the nodes with the first `count` tokens of a range, and passes over those that are missing. */
+  protected readAhead(range: TokenRange, count: number, number = rootNumber): void {
+    const row = this.#rows.get(orderKeyOf(this.#queue, number));
+    const node = row && nodeIn(row.value);
+    if (!node?.children) return;
+    const { tokens, children, counts } = node;
+    const first = childFor(node, range.start);
+    // All tokens of the first child may be before the range, so they do not count.
+    this.readAhead(range, count, children[first]);
+    for (let at = first + 1; count > 0 && (tokens[at] ?? range.end) < range.end; at++) {
+      this.readAhead(range, count, children[at]);
+      count -= counts[at] as number;
+    }
   }
 
   // ------------------------------------------------------------------ changes
@@ -304,5 +286,41 @@ export class JobOrder {
       if (node.tokens.length === 0) rows.remove(key);
       else rows.put({ key, value: bytesOf(node), contentType: null }, revision);
     }
+  }
+}
+
+/**
+ * The order in a rehearsal (`server/state/keys/rehearsal.ts`). A node that is not fetched yet ends only its own search. So one
+ * run finds the next node of every search.
+ */
+export class RehearsedOrder extends JobOrder {
+  /** A listing reads page after page, so a search reads ahead by twice this number. */
+  #listed = 0;
+
+  override first(range: TokenRange, count: number): string[] {
+    const tokens = orElse(() => super.first(range, count), null);
+    if (tokens === null) this.readAhead(range, count + 2 * this.#listed);
+    else if (count > 1) this.#listed += tokens.length;
+    return tokens ?? [];
+  }
+
+  override last(range: TokenRange, node?: OrderNode): string | null {
+    return orElse(() => super.last(range, node), null);
+  }
+
+  override add(token: string): void {
+    orElse(() => super.add(token), undefined);
+  }
+
+  override delete(token: string): void {
+    orElse(() => super.delete(token), undefined);
+  }
+}
+
+function orElse<T>(search: () => T, otherwise: T): T {
+  try {
+    return search();
+  } catch {
+    return otherwise;
   }
 }

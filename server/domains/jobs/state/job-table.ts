@@ -144,8 +144,11 @@ export class JobTable extends StoredJobs implements Jobs {
     const { unwatched, revision } = this.#options;
     const { keys, next } = nextSlice(unwatched, jobsMax);
     let [at, bytes] = [0, 0];
-    for (; at < keys.length && bytes < sliceLimits.valueBytes; at++)
+    for (; at < keys.length && bytes < sliceLimits.valueBytes; at++) {
+      // A rehearsal does not know the bytes of the values that it lacks, so it asks for a growing number of them.
+      if ((unwatched.rehearsal?.missedCount ?? 0) > 32 + at) break;
       bytes += this.#migrateKey(keys[at] as string);
+    }
     unwatched.put(migrationRow(keys[at] ?? next), revision);
   }
 

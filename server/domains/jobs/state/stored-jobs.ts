@@ -13,7 +13,7 @@ import {
 import { prefixRange } from "../../../state/commands/key-range.ts";
 import { firstKeysIn, ScanEffort, type RowReader } from "../../../state/rows/rows.ts";
 import { isMigrating, jobInKeys } from "./job-migration.ts";
-import { JobOrder, type TokenRange } from "./job-order.ts";
+import { JobOrder, RehearsedOrder, type TokenRange } from "./job-order.ts";
 import {
   jobInRecord,
   largeValueKeyOf,
@@ -65,7 +65,9 @@ export class StoredJobs implements JobReader {
 
   orderOf(queue: string): JobOrder {
     let order = this.#orders.get(queue);
-    if (order === undefined) this.#orders.set(queue, (order = new JobOrder(this.#rows, queue)));
+    if (order !== undefined) return order;
+    const Order = this.#rows.rehearsal === undefined ? JobOrder : RehearsedOrder;
+    this.#orders.set(queue, (order = new Order(this.#rows, queue)));
     return order;
   }
 

@@ -21,6 +21,8 @@ declare module "../../../state/declared/machine.ts" {
 
 export const seriesMachine: Machine = {
   number: seriesMachineNumber,
+  // A command changes the newest rows of its series, which are nearly always cached.
+  needsOf: () => [],
   execute({ rows, requests, seriesTree: tree = treeLimits }, entry, rules) {
     const command = decodeSeriesCommand(entry.data, commandHeaderBytes);
     const { index, timeMs } = entry;

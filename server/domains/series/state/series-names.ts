@@ -16,6 +16,7 @@ export function seriesNamesIn(rows: RowReader, { start, end }: KeyRange, max: nu
 
 export const namesQuery: DeclaredQuery<"series-names"> = {
   type: "series-names",
+  needsOf: () => [],
   answer: (rows, { range, limit }) => ({
     type: "series-names",
     names: seriesNamesIn(rows, range, limit),

@@ -84,6 +84,7 @@ export const seriesPointBytes = 128;
 
 export const pointsQuery: DeclaredQuery<"series"> = {
   type: "series",
+  needsOf: ({ name }) => [{ kind: "key", key: seriesKey(name), use: "read" }],
   answer: lookUpSeries,
   bytesOf: ({ points }) => (points?.length ?? 0) * seriesPointBytes,
 };

@@ -172,7 +172,7 @@ const indexesOf = ({ store }: Scene) => store.readRows(indexListIn).indexes;
 function testEntry(name: string, entryOf: (scene: Scene) => LogEntry, limits: Limits): void {
   testStored(`${name} and its flush read only fetched pages`, (scene) => {
     const [entry, before] = [entryOf(scene), scene.stateHash];
-    fetchOnly(scene, needsOfEntry(entry, indexesOf(scene)), limits);
+    fetchOnly(scene, needsOfEntry(entry, scene.store), limits);
     scene.store.apply(entry);
     assert.is(scene.store.flush(), "done");
     assert.is.not(scene.stateHash, before);
@@ -217,7 +217,7 @@ testStored("the trial of a write reads only fetched pages", (scene) => {
   const command = encodeCommand(
     allOf([put(777, valueOf(1)), put(count + 1, valueOf(1)), deleteRange]),
   );
-  fetchOnly(scene, needsOfWrite({ command, machineNumber }, 0, indexesOf(scene)), [1, 300]);
+  fetchOnly(scene, needsOfWrite({ command, machineNumber }, 0, scene.store), [1, 300]);
   machineOf(machineNumber).effectOf(scene.store, [command]);
 });
 
@@ -241,7 +241,7 @@ const strictEntries: readonly [string, (scene: Scene) => LogEntry, op: string][]
 for (const [name, entryOf, op] of strictEntries) {
   const run = (scene: Scene): void => {
     const [entry, before] = [entryOf(scene), scene.stateHash];
-    fetchOnly(scene, needsOfEntry(entry, indexesOf(scene)), [5, file.byteLength / 4_096]);
+    fetchOnly(scene, needsOfEntry(entry, scene.store), [5, file.byteLength / 4_096]);
     assert.is(scene.store.apply(entry)?.op, op);
     // The flush of hundreds of long entries splits pages beyond the neighbours that a prefetch names.
     if (name === "a build") writeFileSync(scene.path, file, { flag: "r+" });
@@ -255,7 +255,7 @@ testStored(
   "the trial of a duplicate reads only fetched pages",
   (scene) => {
     const [machineNumber, command] = [machineNumbers.keys, encodeCommand(withCodes(50, 100, 300))];
-    fetchOnly(scene, needsOfWrite({ command, machineNumber }, 0, indexesOf(scene)), [2, 100]);
+    fetchOnly(scene, needsOfWrite({ command, machineNumber }, 0, scene.store), [2, 100]);
     assert.equal(machineOf(machineNumber).effectOf(scene.store, [command]).changedKeys, []);
   },
   strictState,
@@ -300,7 +300,7 @@ testStored("a count fetches no rows after the sweep", (scene) => {
 testStored("while the rows are cached, only a sample of the stages runs", (scene) => {
   scene.put("z", "");
   while (scene.store.isCold) scene.store.prefetch([{ kind: "key", key: "z", use: "read" }]);
-  const [need] = needsOfEntry(scene.commandEntry(put(1, "{}")), indexesOf(scene));
+  const [need] = needsOfEntry(scene.commandEntry(put(1, "{}")), scene.store);
   assert.ok(need?.kind === "stages");
   let runs = 0;
   function* stages() {

@@ -37,6 +37,7 @@ interface StoredQueue {
   readonly file: Buffer;
   /** The tokens of the taken jobs, which have steps. */
   readonly taken: readonly string[];
+  readonly features: readonly string[];
 }
 
 const commandOf = (then: readonly TransactionOperation[]): TransactionCommand => ({
@@ -99,9 +100,10 @@ function storedQueue(layout: Layout, optionsOf: OptionsOf): StoredQueue {
     const hasRecords = scene.keys({ prefix: recordPrefix }).length > 0;
     assert.ok(hasRecords || layout === "keys");
     assert.is(scene.keys({ prefix: "q/job/", limit: 50 }).length === 50, layout !== "records");
+    const { features = [] } = scene.store.applied.configuration ?? {};
     scene.store.sync();
     scene.store.close();
-    stored = { file: readFileSync(scene.path), taken };
+    stored = { file: readFileSync(scene.path), taken, features };
     scene.store = openedStore(scene.path);
   });
   return must<StoredQueue>(stored, "the queue is stored");
@@ -164,14 +166,14 @@ function withOnly({ file }: StoredQueue, needs: readonly Need[], use: (scene: Sc
 
 function applyCold(queue: StoredQueue, ...operations: TransactionOperation[]) {
   let results: ReturnType<typeof run> = [];
-  withOnly(queue, needsOfCommand(commandOf(operations), nowMs), (scene) => {
+  withOnly(queue, needsOfCommand(commandOf(operations), nowMs, queue), (scene) => {
     results = run(scene, operations);
   });
   return results;
 }
 
 function flushCold(queue: StoredQueue, operation: TransactionOperation) {
-  return withOnly(queue, needsOfCommand(commandOf([operation]), nowMs), (scene) => {
+  return withOnly(queue, needsOfCommand(commandOf([operation]), nowMs, queue), (scene) => {
     run(scene, [operation]);
     assert.is(scene.store.flush(), "done");
     // The flush has changed the file.
@@ -199,6 +201,7 @@ for (const layout of ["records", "keys", "migrating"] as const) {
       assert.is(takenIn(applyCold(queue, exchange(10, queue.taken))).length, 10);
       applyCold(queue, add(jobCount, optionsOf(jobCount)), step(token, "second"));
       applyCold(queue, { op: "finishJob", queue: "q", token, result: null });
+      if (layout === "records") assert.is(takenIn(applyCold(queue, exchange(64))).length, 64);
       if (layout === "keys") return;
       applyCold(queue, add(jobCount - 7, { idUntil: "taken" }));
       const moves = (["renew", "untried", "back", "fail", "suspend"] as const).map((each, at) => ({
