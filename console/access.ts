@@ -5,7 +5,7 @@
 
 import { askNode, setToken, tabToken } from "./api.ts";
 import { h, replace, textField } from "./dom.ts";
-import { momentText } from "./format.ts";
+import { keyText, momentText } from "./format.ts";
 import { chosenKeyspace, grantedIn, readablePrefixes } from "./keyspace-choice.ts";
 import { errorNote, openDialog } from "./view.ts";
 
@@ -31,7 +31,9 @@ const rightTexts = (rights: PlainRights, place = ""): string[] =>
   Object.entries(rights).flatMap(([right, prefixes]) =>
     prefixes === true
       ? right
-      : prefixes.map((prefix) => `${right} ${prefix || "all keys"}${place}`),
+      : prefixes.map(
+          (prefix) => `${right} ${prefix === "" ? "all keys" : keyText(prefix)}${place}`,
+        ),
   );
 
 /** The rights in a short form, such as `write app/, monitor, read cart/ in shop`. */
@@ -125,6 +127,7 @@ export async function logIn(): Promise<void> {
   // The node may run with `--open` now.
   const candidates = [...expectedTokens.splice(0), ...(tabToken() === "" ? [] : [""])];
   setToken("");
+  knownToken = "";
   for (const text of candidates) {
     const isValid = await useToken(text).then(
       () => true,

@@ -3,6 +3,8 @@
  * program can use. It has a small client of its own, because it asks one node only and must stay small.
  */
 
+import type { Duplicate } from "../client/values/error.ts";
+
 /** The longest time without a byte. A node holds a request, and is silent on a stream, for a shorter time. */
 const silenceMs = 15_000;
 /** The longest wait for a scan, which a busy node executes in small steps. */
@@ -18,14 +20,20 @@ export class RequestError extends Error {
   readonly isUnsure: boolean;
   /** The error says nothing about an earlier try of the request. */
   readonly isOfOneTry: boolean;
+  /** Set if a unique index has rejected the write. */
+  readonly duplicate: Duplicate | undefined;
 
-  constructor(code: string, message: string, { isUnsure = false, isOfOneTry = true }) {
+  constructor(code: string, message: string, traits: ErrorTraits) {
+    const { isUnsure = false, isOfOneTry = true, duplicate } = traits;
     super(message);
+    this.duplicate = duplicate;
     this.code = code;
     this.isUnsure = isUnsure;
     this.isOfOneTry = isOfOneTry;
   }
 }
+
+type ErrorTraits = Partial<Pick<RequestError, "isUnsure" | "isOfOneTry" | "duplicate">>;
 
 export const codeOf = (error: unknown): string => (error instanceof RequestError ? error.code : "");
 
@@ -137,14 +145,22 @@ async function* open(path: string, request: Request): AsyncGenerator<string> {
 const abandoned = (): RequestError =>
   new RequestError("abandoned", "the page has stopped sending it", { isUnsure: true });
 
+interface Problem {
+  readonly code?: string;
+  readonly detail?: string;
+  readonly outcome?: string;
+  readonly duplicate?: Duplicate;
+}
+
 function problemOf(status: number, body: string, isWrite: boolean): RequestError {
   try {
-    const { code, detail, outcome } = JSON.parse(body) as Record<string, string>;
+    const { code, detail, outcome, duplicate } = JSON.parse(body) as Problem;
     if (code === undefined || detail === undefined) throw new Error("no problem of a node");
     const isOfOneTry = status === 401 || status === 429 || status >= 500;
     return new RequestError(code, detail, {
       isUnsure: outcome === "unknown",
       isOfOneTry,
+      duplicate,
     });
   } catch {
     // A proxy has answered. With a status from 500 on, it may have passed the request on.

@@ -16,6 +16,8 @@ import { viewAddress, go, narrowed, whileVisible, type View } from "./view.ts";
 
 /** The page keeps this many changes. */
 const shownMax = 500;
+/** A node sends a line at least this often. */
+const progressMs = 5_000;
 const waitingText = "Waiting for changes. The newest comes first.";
 
 interface SeenChanges {
@@ -78,7 +80,7 @@ export function changesView(view: OpenView): View {
   whileVisible(signal, async (visible) => {
     await narrow();
     for await (const news of followChanges(following, visible)) {
-      view.report(following, news.kind === "failed" ? news.error : null);
+      view.report(following, news.kind === "failed" ? news.error : null, progressMs);
       status.hidden = news.kind === "failed";
       if (news.kind === "failed") await narrow();
       if (news.kind === "changes") add(news.changes.slice(-shownMax).map(changeRow));

@@ -6,7 +6,7 @@ import { h, icon, liveTable, refresh, setText, spark, stacked, type Child } from
 import { bytesText, countText, durationText } from "./format.ts";
 import { quantileMs, rateBetween, type Rate, type Totals } from "./figures/rates.ts";
 import { tell, type OpenView } from "./open-view.ts";
-import { confirmed, note, sentence, showHeadline, type View } from "./view.ts";
+import { confirmed, errorNote, note, sentence, showHeadline, type View } from "./view.ts";
 
 /** The answer to `GET /v1/nodes`. Fields that only a node itself knows are missing if it has not told them. */
 interface Nodes {
@@ -21,6 +21,12 @@ interface Findings {
   readonly problems: readonly string[];
   readonly warnings: readonly string[];
   readonly notes?: readonly string[];
+}
+
+/** The response to `GET /v1/repair`. */
+interface Repair {
+  /** The nodes that an operator keeps leaders off. */
+  readonly evicted?: readonly number[];
 }
 
 const noFindings: Findings = { problems: [], warnings: [] };
@@ -55,6 +61,15 @@ const behindMax = 20_000;
 /** A node whose figures are older has not answered the last question. */
 const silentMs = 1_500;
 
+/** The error of a transfer stays at least this long if the page does not see its cause. */
+const refusalMs = 10_000;
+
+/** The result of a transfer. `isOver` is asked after each look, and the result is removed once it is true. */
+interface Transfer {
+  readonly said: HTMLElement;
+  readonly isOver: (answer: Nodes) => boolean;
+}
+
 let others: readonly ClusterNode[] = [];
 
 /** Nodes that the page has seen. Their consoles are shown if this node does not answer. */
@@ -68,15 +83,14 @@ export function clusterView(view: OpenView): View {
   const latency = tile(tiles, "Latency, 99 of 100", spark());
   const revision = tile(tiles, "Revision", spark());
   const disk = tile(tiles, "Free disk", [h("p", "on the fullest disk")]);
-  /** The result of a transfer, which is removed when another node leads. */
-  let transfer: { readonly to: number; readonly said: HTMLElement } | undefined;
+  let transfer: Transfer | undefined;
   const lead = (to: number): HTMLElement => {
     const button = view.button("Let it lead", `node ${to}`, async () => {
-      const said = await letLead(to, view.signal);
-      if (said === null) return null;
+      const result = await letLead(to, view.signal);
+      if (result === null) return null;
       await view.lookAgain();
-      transfer = { to, said };
-      tell(said);
+      transfer = result;
+      tell(result.said);
       return null;
     });
     button.ariaLabel = `Let it lead: node ${to}`;
@@ -100,19 +114,20 @@ export function clusterView(view: OpenView): View {
   let lastIndex: number | undefined;
 
   const read = async (signal: AbortSignal) => {
-    const [answer, findings, token] = await Promise.all([
+    const [answer, findings, token, { evicted = [] }] = await Promise.all([
       askNode<Nodes>("/v1/nodes", { signal }),
-      // Without the findings and the token, the view still shows the nodes.
+      // Without the other responses, the view still shows the nodes.
       askNode<Findings>("/v1/health", { signal }).catch(unknownFindings),
       ownToken().catch(() => undefined),
+      askNode<Repair>("/v1/repair", { signal }).catch((): Repair => ({})),
     ]);
-    return { answer, findings, token };
+    return { answer, findings, token, evicted };
   };
-  const show = ({ answer, findings, token }: Awaited<ReturnType<typeof read>>): void => {
+  const show = ({ answer, findings, token, evicted }: Awaited<ReturnType<typeof read>>): void => {
     others = answer.nodes.filter(({ id }) => id !== answer.nodeId);
     const { tone, text, notes } = summaryOf(answer, { isOpen: token === null }, findings);
     const isAdmin = token !== undefined && rightsOfOwn(token).admin === true;
-    if (transfer?.to !== answer.leaderId) transfer?.said.remove();
+    if (transfer?.isOver(answer)) transfer.said.remove();
     showHeadline(headline, tone, text);
     refresh(
       warnings,
@@ -132,14 +147,17 @@ export function clusterView(view: OpenView): View {
     showNodes(
       answer.nodes.map((node) => [
         String(node.id),
-        ...cellsOf(node, answer, { rate: counted.get(node.id)?.rate, lead: isAdmin ? lead : null }),
+        ...cellsOf(node, answer, {
+          rate: counted.get(node.id)?.rate,
+          lead: isAdmin && !evicted.includes(node.id) ? lead : null,
+        }),
       ]),
     );
     stacked(nodes);
     content.hidden = false;
   };
   const failed = (): void => {
-    transfer?.said.remove();
+    if (transfer?.said.role === "status") transfer.said.remove();
     showHeadline(headline, "warn", "The state of the cluster is not known");
   };
   view.follow({ read, show, failed });
@@ -280,7 +298,7 @@ function cellsOf(
     lead,
   }: {
     readonly rate: Rate | null | undefined;
-    /** Makes the button that transfers the leadership. Null without the right. */
+    /** Makes the button that transfers the leadership. Null without the right, or if leaders are kept off the node. */
     readonly lead: ((id: number) => HTMLElement) | null;
   },
 ): Child[] {
@@ -303,18 +321,31 @@ function cellsOf(
 }
 
 /** Resolves to the result, or to null if the user has cancelled. */
-async function letLead(id: number, signal: AbortSignal): Promise<HTMLElement | null> {
+async function letLead(id: number, signal: AbortSignal): Promise<Transfer | null> {
   const isMeant = await confirmed({
     title: `Let node ${id} lead?`,
     text: "Writes wait until the new leader has taken over.",
     action: "Let it lead",
   });
   if (!isMeant) return null;
-  const { warning } = await askNode<{ readonly warning?: string }>("/v1/transfer", {
-    method: "POST",
-    body: { to: id },
-    signal,
-  });
-  if (warning !== undefined) return note("warn", sentence(warning));
-  return note("good", `Node ${id} leads.`);
+  try {
+    const request = { method: "POST", body: { to: id }, signal } as const;
+    const { warning } = await askNode<{ readonly warning?: string }>("/v1/transfer", request);
+    const said = warning ? note("warn", sentence(warning)) : note("good", `Node ${id} leads.`);
+    return { said, isOver: ({ leaderId }) => leaderId !== id };
+  } catch (error) {
+    return failedTransfer(id, error);
+  }
+}
+
+/** The error ends when the node leads after all, or when it could lead again. */
+function failedTransfer(id: number, error: unknown): Transfer {
+  let earliestMs = performance.now() + refusalMs;
+  const isOver = ({ nodes, leaderId }: Nodes): boolean => {
+    const isFit =
+      leaderId !== null && nodes.some((node) => node.id === id && stateOf(node)[0] === "good");
+    if (!isFit) earliestMs = 0;
+    return leaderId === id || (isFit && performance.now() > earliestMs);
+  };
+  return { said: errorNote(error), isOver };
 }

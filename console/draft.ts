@@ -2,6 +2,7 @@
 
 import type { JsonEntry } from "../client/values/entry.ts";
 import { chosenKeyspace } from "./keyspace-choice.ts";
+import { formsOf } from "./value.ts";
 
 export interface Draft {
   readonly key: string;
@@ -10,7 +11,8 @@ export interface Draft {
   readonly file: { readonly name: string; readonly bytes: Uint8Array } | null;
   /** As typed: a duration, `never`, or nothing. */
   readonly ttl: string;
-  readonly contentType: string;
+  /** As typed. Null until the user changes the field. */
+  readonly contentType: string | null;
   /** The entry that the user began to edit. Null if the key did not exist. */
   readonly base: JsonEntry | null;
   /** The entry that the last save has found in place of `base`. */
@@ -19,8 +21,9 @@ export interface Draft {
 
 const drafts = new Map<string, Draft>();
 
-/** The place of a draft in the chosen keyspace. `key` is null for the view "New key". */
-export const draftPlace = (key: string | null): string => JSON.stringify([chosenKeyspace(), key]);
+/** The place of a draft in the chosen keyspace. `key` is null for the view "New key" of `folder`. */
+export const draftPlace = (key: string | null, folder = ""): string =>
+  JSON.stringify([chosenKeyspace(), key, folder]);
 
 export const draftAt = (place: string): Draft | undefined => drafts.get(place);
 
@@ -33,6 +36,14 @@ export const hasDrafts = (): boolean => drafts.size > 0;
 /** The entry that a save replaces. */
 export const replacedBy = ({ base, conflict }: Draft): JsonEntry | null =>
   conflict === null ? base : conflict.theirs;
+
+/** The content type that the form shows and writes. Unless the user types one, a key keeps its type, and new JSON gets one. */
+export function contentTypeOf(draft: Draft): string {
+  if (draft.contentType !== null) return draft.contentType;
+  const stored = replacedBy(draft) ?? draft.base;
+  if (stored !== null) return stored.contentType ?? "";
+  return draft.file === null && formsOf(draft.text)[0] === "JSON" ? "application/json" : "";
+}
 
 const expires = (entry: JsonEntry | null): boolean => (entry?.ttlMs ?? entry?.lease) !== undefined;
 

@@ -5,15 +5,16 @@
  *   - It is written only if the key still has the revision that was shown. Otherwise both values are shown.
  *   - The node keeps the deadline or lease, also one that was set meanwhile. If another write has ended it, the form asks.
  *   - The text is the stored one. Only the button "Format" changes its form.
- *   - If programs expect JSON, other text is written only after a question.
+ *   - If programs expect JSON, or a new value begins like JSON, other text is written only after a question.
  *   - While a write is in flight, the draft cannot change. Cancel ends its retries.
  */
 
 import { base64Of } from "../client/values/bytes.ts";
 import type { JsonEntry } from "../client/values/entry.ts";
-import { change } from "./api.ts";
+import { change, RequestError } from "./api.ts";
 import { h, labelled, replace, scrolling, setText, textField, type Child } from "./dom.ts";
 import {
+  contentTypeOf,
   draftAt,
   draftPlace,
   dropDraft,
@@ -23,7 +24,7 @@ import {
   ttlOf,
   type Draft,
 } from "./draft.ts";
-import { bytesText, countText, keyText } from "./format.ts";
+import { bytesText, countText, expiryMs, keyText } from "./format.ts";
 import { dataPath } from "./keyspace-choice.ts";
 import { tell, tellError, type OpenView } from "./open-view.ts";
 import {
@@ -53,6 +54,13 @@ const folderName = {
   action: "Save anyway",
 };
 
+/** The names of the fields of the form, by the parts of the request that the node names in its errors. */
+const fieldNames: Readonly<Record<string, string>> = {
+  key: "Key",
+  ttl: "Expires after",
+  contentType: "Content type",
+};
+
 export interface SavedValue {
   readonly key: string;
   readonly revision: number;
@@ -65,6 +73,8 @@ export interface EditorOptions {
   readonly folder?: string;
   /** The stored entry. A draft that exists has its own. */
   readonly base: JsonEntry | null;
+  /** Called with the entry that a save has found in place of `base`. */
+  readonly found?: (theirs: JsonEntry | null) => void;
   /** Called when the value is written, or with null if the user has cancelled. */
   readonly done: (written: SavedValue | null) => void;
 }
@@ -85,14 +95,15 @@ function typedLineEnd(entry: JsonEntry | null): string | null {
   return text === null || text.length > editedBytesMax ? null : lineEndOf(text);
 }
 
-export function editor(view: OpenView, { key, folder = "", base, done }: EditorOptions): Element {
-  const place = draftPlace(key);
+export function editor(view: OpenView, options: EditorOptions): Element {
+  const { key, folder = "", base, found, done } = options;
+  const place = draftPlace(key, folder);
   let draft: Draft = draftAt(place) ?? {
     key: key ?? folder,
     text: storedText(base) ?? "",
     file: null,
     ttl: "",
-    contentType: base?.contentType ?? "",
+    contentType: null,
     base,
     conflict: null,
   };
@@ -103,10 +114,7 @@ export function editor(view: OpenView, { key, folder = "", base, done }: EditorO
   const name = textField("Key", { value: draft.key, required: true });
   const field = h("textarea", { "aria-label": "Value", spellcheck: "false", rows: 14 });
   const ttl = textField("Expires after", { value: draft.ttl, pattern: ".*\\S.*" });
-  const type = textField("Content type", {
-    value: draft.contentType,
-    placeholder: "none, or application/json",
-  });
+  const type = textField("Content type", { placeholder: "none, or application/json" });
   const chooser = h("input", { type: "file", "aria-label": "Replace the value by a file" });
   const save = h("button.primary");
   const format = h("button", { type: "button" }, "Format");
@@ -138,6 +146,7 @@ export function editor(view: OpenView, { key, folder = "", base, done }: EditorO
     typed.hidden = format.hidden = !isText || file !== null;
     save.hidden = !isText && file === null;
     setText(save, conflict === null ? "Save" : "Write mine anyway");
+    type.value = contentTypeOf(draft);
     ttl.required = needsDeadline(draft);
     const keeps = ttlOf({ ...draft, ttl: "" }) === "keep" && !ttl.required;
     ttl.placeholder = keeps ? "unchanged, or never, 5m, 7d" : "never, or 30s, 5m, 7d";
@@ -145,6 +154,7 @@ export function editor(view: OpenView, { key, folder = "", base, done }: EditorO
   const keep = (changed: Partial<Draft>): void => {
     draft = { ...draft, ...changed };
     keepDraft(place, draft);
+    if (draft.contentType === null) type.value = contentTypeOf(draft);
   };
   const update = (changed: Partial<Draft>): void => {
     keep(changed);
@@ -168,6 +178,7 @@ export function editor(view: OpenView, { key, folder = "", base, done }: EditorO
       return leave({ key: draft.key, revision: written.revision });
     }
     update({ conflict: { theirs: written.results[0] } });
+    found?.(written.results[0]);
     theirs.scrollIntoView({ block: "nearest" });
   };
   const submit = (event: Event): void => {
@@ -237,10 +248,13 @@ function valueOfDraft({ file, text, base }: Draft): Pick<JsonEntry, "value" | "v
 async function writeDraft(draft: Draft, signal: AbortSignal): Promise<Written | null> {
   const { key, base, conflict } = draft;
   const [value, replaced] = [valueOfDraft(draft), replacedBy(draft)];
-  const contentType = draft.contentType.trim() || undefined;
+  const contentType = contentTypeOf(draft).trim() || undefined;
+  if (!["", "never"].includes(draft.ttl.trim())) expiryMs(draft.ttl.trim());
   const isNewFolder = base === null && conflict === null && key.endsWith("/");
   if (isNewFolder && !(await confirmed(folderName))) return null;
-  const isJson = [base, replaced].some((entry) => expectsJson(contentType, storedText(entry)));
+  const beginsLikeJson = base === null && !contentType && /^\s*[[{]/.test(value.value ?? "");
+  const isJson =
+    beginsLikeJson || [base, replaced].some((entry) => expectsJson(contentType, storedText(entry)));
   const isBroken = isJson && !isValidJson(textIn(valueIn(value)) ?? "");
   if (isBroken && !(await confirmed(notJson))) return null;
   const body = {
@@ -248,8 +262,19 @@ async function writeDraft(draft: Draft, signal: AbortSignal): Promise<Written | 
     then: [{ op: "put", key, contentType, ttl: ttlOf(draft), ...value }],
     else: [{ op: "get", key }],
   };
-  return change(dataPath("/v1/txn"), { method: "POST", body, signal });
+  try {
+    return await change(dataPath("/v1/txn"), { method: "POST", body, signal });
+  } catch (error) {
+    if (error instanceof RequestError) error.message = inWordsOfForm(error.message);
+    throw error;
+  }
 }
+
+/** The user has filled in a form, and has not written a transaction. */
+const inWordsOfForm = (message: string): string =>
+  message
+    .replace(/^operation 1: /, "")
+    .replace(/^`\w+\[0\]\.(\w+)`/, (path, name: string) => fieldNames[name] ?? path);
 
 const fileNote = ({ name, bytes }: NonNullable<Draft["file"]>, remove: () => void): HTMLElement =>
   note(
@@ -274,6 +299,7 @@ function conflictParts(draft: Draft, use: () => void): Child[] {
   return [
     note("warn", `${what} Nothing was written.`),
     h("h2", theirs === null ? "Now: no such key" : `Now, revision ${countText(theirs.revision)}`),
+    theirs !== null && h("div.quiet", `Type: ${keyText(theirs.contentType ?? "none")}`),
     theirs !== null && h("pre.frame", scrolling("The value now"), shown),
     h("div.actions", h("button", { type: "button", click: use }, choice)),
     h("h2", "Yours"),

@@ -50,6 +50,16 @@ export const bytesText = (bytes: number): string => inUnits(bytes, sizes);
 
 export const durationText = (ms: number): string => inUnits(ms, times);
 
+const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5 };
+
+/** The text of the field "Expires after" in milliseconds. A node would take a bare number as seconds, so this throws without a unit. */
+export function expiryMs(typed: string): number {
+  const [, count, unit = ""] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(typed) ?? [];
+  if (count === undefined)
+    throw new Error("under Expires after, enter a number with a unit, such as 30s, 5m, 2h or 90d");
+  return Number(count) * (unitsMs[unit] ?? NaN);
+}
+
 /** For a time that counts down in whole seconds. */
 export const leftText = (ms: number): string =>
   inUnits(1e3 * Math.max(1, Math.ceil(ms / 1e3)), times, 2);

@@ -6,7 +6,7 @@ import { fact, h, refresh, replace, type Child } from "./dom.ts";
 import { draftAt, draftPlace } from "./draft.ts";
 import { editor, type SavedValue } from "./editor.ts";
 import { bytesText, countText, keyText, leftText, momentText, timeText } from "./format.ts";
-import { crumbs, folderOf, keyCrumbs, pastNote } from "./keys.ts";
+import { crumbs, folderOf, historyLink, keyCrumbs, pastNote } from "./keys.ts";
 import { committed, entriesFrom, keysFrom, onlyKey } from "./listing.ts";
 import { actionResult, tellInNextView, type OpenView } from "./open-view.ts";
 import { sameNameNote } from "./streams.ts";
@@ -125,11 +125,18 @@ function currentKey(view: OpenView, key: string): Child[] {
     area.querySelector<HTMLElement>(".primary")?.focus();
   };
 
+  /** A conflict has shown a value that the last look may lack. The new look replaces one in flight, which may be older. */
+  const learn = (theirs: JsonEntry | null): void => {
+    const isNewer = theirs === null || theirs.revision > (seen?.row?.revision ?? 0);
+    if (seen !== undefined && isNewer) show({ ...seen, row: theirs && { ...theirs, key } });
+    void look();
+  };
+
   const edit = (): void => {
     isEditing = true;
     replace(news);
     const base = seen?.row ?? null;
-    const form = editor(view, { key, base, done: (written) => void done(written) });
+    const form = editor(view, { key, base, found: learn, done: (written) => void done(written) });
     replace(area, form);
     form.querySelector("textarea")?.focus();
   };
@@ -156,7 +163,7 @@ function deleteButton(view: OpenView, { key, revision }: JsonEntry): HTMLElement
     if (!(await confirmed({ title: "Delete this key?", text, action: "Delete" }))) return null;
     const plan = { when: [{ key, revision }], do: [{ op: "delete", key }] } as const;
     if (!(await committed(plan, view.signal))) return false;
-    tellInNextView(note("good", `Deleted ${keyText(key)}.`));
+    tellInNextView(note("good", h("span", `Deleted ${keyText(key)}.`), " ", historyLink(key)));
     go("keys", { prefix: folderOf(key) });
     return null;
   };

@@ -48,6 +48,10 @@ export const pastNote = (revision: string, current: string): HTMLElement =>
     h("a", { href: current }, "Show the current data"),
   );
 
+/** Leads to the versions of a key that no list has, because it is deleted. */
+export const historyLink = (name: string): HTMLElement =>
+  h("a", { href: viewAddress("versions", { name }) }, "Show its history");
+
 /** The folders of a key, each with its slash. The last part has none if it is the beginning of a name. */
 export const folderParts = (folder: string): readonly string[] =>
   folder.match(/[^/]*\/|[^/]+$/g) ?? [];
@@ -177,7 +181,13 @@ function listing(view: OpenView, prefix: string): HTMLElement {
     list.show(items, selection);
     refresh(past, ...pastNotes(view, onlyShard));
     const none = content.hasInternalKeys ? onlyInternalKeys(prefix) : "There are no keys here.";
-    refresh(status, isEmpty && none, hasOnlyJobs && onlyJobs(prefix));
+    const mayBeDeleted = isEmpty && prefix !== folderOf(prefix);
+    refresh(
+      status,
+      isEmpty && h("span", none),
+      mayBeDeleted && h("span", ` Was ${keyText(prefix)} a key? `, historyLink(prefix)),
+      hasOnlyJobs && onlyJobs(prefix),
+    );
     if (isEmpty && !revision && !streams.hasChildNodes())
       streams.append(streamsNote(prefix, "", view.signal));
     more.hidden = !hasMore || (isEmpty && prefix.includes("//"));
@@ -185,7 +195,14 @@ function listing(view: OpenView, prefix: string): HTMLElement {
   };
   const failed = (error: unknown): void =>
     refresh(status, codeOf(error) === "no_leader" && oldData(prefix));
-  const look = view.follow({ read, show, failed });
+  const look = view.follow({
+    read,
+    show,
+    failed,
+    get isCostly() {
+      return pages > 1;
+    },
+  });
   const showMore = async (): Promise<void> => {
     const [before, hadFocus] = [list.rowCount, document.activeElement === more];
     pages++;
@@ -222,6 +239,7 @@ function deleteButton(view: OpenView, folder: string): HTMLElement {
     const done = `Deleted ${result.deleted} from ${keyText(folder)}.`;
     if (result.left !== null)
       return `${done} It still has ${result.left}, because keys were added meanwhile.`;
+    if (view.signal.aborted) return done;
     tellInNextView(note("good", done));
     go("keys", { prefix: folderOf(folder.slice(0, -1)) });
     return null;
@@ -270,7 +288,12 @@ function finds(view: OpenView, folder: string, text: string): HTMLElement {
   const userKeysIn = userKeysFilter({ revision });
   // Every key has the name of the folder, so only a text with a slash is looked for in it.
   const skipped = wanted.includes("/") ? 0 : folderOf(folder).length;
-  const read = async (signal: AbortSignal): Promise<void> => {
+  const read = async (signal: AbortSignal): Promise<number | undefined> => {
+    // A listing of the past tells whether the revision belongs to one of several shards.
+    const { onlyShard } = revision
+      ? await keysFrom({ prefix: folder, limit: "1", revision }, signal)
+      : {};
+    const route = dataPath(onlyShard === undefined ? "/v1/kv" : `/shards/${onlyShard}/v1/kv`);
     let keys = 0;
     const found: JsonEntry[] = [];
     const report = (how: string): void =>
@@ -279,7 +302,7 @@ function finds(view: OpenView, folder: string, text: string): HTMLElement {
         `Searched ${amountText(keys, "key")}${how}, found ${countText(found.length)}.`,
       );
     try {
-      const path = withQuery(dataPath("/v1/kv"), { keys: "true", prefix: folder, revision });
+      const path = withQuery(route, { keys: "true", prefix: folder, revision });
       for await (const rows of stream<JsonEntry>(
         path,
         AbortSignal.any([signal, stopping.signal]),
@@ -296,9 +319,10 @@ function finds(view: OpenView, folder: string, text: string): HTMLElement {
     }
     list.show(found);
     report(found.length >= findsMax || stopping.signal.aborted ? " and stopped" : "");
+    return onlyShard;
   };
-  const show = (): void => {
-    replace(past, ...pastNotes(view));
+  const show = (onlyShard: number | undefined): void => {
+    replace(past, ...pastNotes(view, onlyShard));
     setText(time, revision ? "" : `The result is from ${timeText(Date.now())}.`);
     stop.hidden = true;
   };

@@ -5,6 +5,9 @@ import type { TokenRights } from "./access.ts";
 import { askNode } from "./api.ts";
 import { h, refresh } from "./dom.ts";
 import { chosenKeyspace, usableKeyspaces } from "./keyspace-choice.ts";
+import { poll } from "./view.ts";
+
+const pollMs = 5_000;
 
 /** Returns the field, and the function that updates it. Its `rights` are null in a view without data. */
 export function keyspaceSelector(
@@ -29,6 +32,10 @@ export function keyspaceSelector(
   // After an error the field keeps its names. The view reports the state of the node.
   const update = (): void => void list().catch(() => {});
   field.addEventListener("focus", update);
+  // A hidden field gets no focus, and the list is short until the first keyspace exists.
+  poll(new AbortController().signal, pollMs, async () => {
+    if (field.hidden) await list().catch(() => {});
+  });
   field.addEventListener("change", () => choose(field.value));
 
   const show = (given: TokenRights | null): void => {

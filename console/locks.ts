@@ -42,12 +42,13 @@ interface Lease {
 
 interface Listed<Item> {
   readonly items: readonly Item[];
-  readonly hasMore: boolean;
+  /** Undefined on the last page. */
+  readonly cursor: string | undefined;
 }
 
 const shownMax = 200;
 /** The leases name the holders and waiting clients, so more are read than shown. */
-const leasesMax = 1_000;
+const pageLeases = 1_000;
 const waitersShown = 5;
 
 const warnings = {
@@ -57,8 +58,12 @@ const warnings = {
 
 export function locksView(view: OpenView): View {
   const prefix = view.query.get("prefix") ?? "";
-  const [locks, showLocks] = section("Locks", ["Name", "Holder", "Token", "Waiting"]);
-  const [elections, showElections] = section("Elections", ["Name", "Leader", "Token", "Waiting"]);
+  const [locks, showLocks] = section("Locks", ["Name", "Holder", "Token", "Waiting"], prefix);
+  const [elections, showElections] = section(
+    "Elections",
+    ["Name", "Leader", "Token", "Waiting"],
+    prefix,
+  );
   const [leases, showLeases] = section("Leases", [
     "Lease",
     "Ends in",
@@ -86,22 +91,27 @@ export function locksView(view: OpenView): View {
     const all = pages.flatMap(({ items }) => items);
     const items = all.slice(0, shownMax);
     const releasable = await Promise.all(items.map((held) => mayRelease(held, signal)));
-    const hasMore = all.length > shownMax || pages.some((page) => page.hasMore);
+    const hasMore = all.length > shownMax || pages.some(({ cursor }) => cursor !== undefined);
     return { kind, items, releasable, hasMore, isPartial: !readable.includes(prefix) };
   };
 
+  let hasManyLeases = false;
   view.follow({
+    get isCostly() {
+      return hasManyLeases;
+    },
     read: async (signal) => {
       const isAdmin = await tabIsAdmin();
-      return Promise.all([
+      const [listed, ...queues] = await Promise.all([
+        isAdmin ? list<Lease>("leases", { limit: pageLeases }, signal) : null,
         readQueues("lock", signal),
         readQueues("election", signal),
-        isAdmin ? list<Lease>("leases", { limit: leasesMax }, signal) : null,
       ]);
+      hasManyLeases = listed?.cursor !== undefined;
+      return { queues, listed, known: listed ? await leasesIn(queues, listed, signal) : [] };
     },
-    show: ([heldLocks, heldElections, listed]) => {
-      const known = listed?.items ?? [];
-      for (const { kind, items, releasable, ...extent } of [heldLocks, heldElections]) {
+    show: ({ queues, listed, known }) => {
+      for (const { kind, items, releasable, ...extent } of queues) {
         const rows = items.map((held, at): LiveRow => [
           `${held.name} ${held.token}`,
           ...heldCells(kind, held, known),
@@ -110,13 +120,36 @@ export function locksView(view: OpenView): View {
         (kind === "lock" ? showLocks : showElections)(rows, extent);
       }
       if (listed === null) return;
-      const rows = known.slice(0, shownMax).map((lease) => leaseRow(view, lease));
-      showLeases(rows, { hasMore: listed.hasMore || known.length > shownMax, isPartial: false });
+      const rows = listed.items.slice(0, shownMax).map((lease) => leaseRow(view, lease));
+      const hasMore = listed.cursor !== undefined || listed.items.length > shownMax;
+      showLeases(rows, { hasMore, isPartial: false });
     },
   });
   const filter = (text: string): void => go("locks", { prefix: text });
   const tools = h("div.tools", searchField("Only names that begin with", prefix, filter));
   return { title: "Locks", body: [tools, locks, elections, leases] };
+}
+
+/** The leases that hold or wait for one of the `queues`. Reads the pages after `first` until it has a lease for each place. */
+async function leasesIn(
+  queues: readonly { readonly kind: QueueKind; readonly items: readonly Held[] }[],
+  first: Listed<Lease>,
+  signal: AbortSignal,
+): Promise<Lease[]> {
+  const all = queues.flatMap(({ kind, items }) => items.map((held) => ({ kind, ...held })));
+  const names = new Set(all.map(({ kind, name }) => `${kind} ${name}`));
+  const holders = new Set(all.map(({ lease }) => lease));
+  let missing = all.reduce((sum, { waiting }) => sum + 1 + waiting, 0);
+  const found: Lease[] = [];
+  for (let page = first; ;) {
+    for (const lease of page.items) {
+      const places = (lease.places ?? []).filter(({ kind, name }) => names.has(`${kind} ${name}`));
+      if (places.length > 0 || holders.has(lease.id)) found.push(lease);
+      missing -= places.length;
+    }
+    if (missing <= 0 || page.cursor === undefined) return found;
+    page = await list<Lease>("leases", { limit: pageLeases, cursor: page.cursor }, signal);
+  }
 }
 
 interface Extent {
@@ -125,8 +158,8 @@ interface Extent {
   readonly isPartial: boolean;
 }
 
-/** A table that is hidden until it is shown first. */
-function section(title: string, columns: readonly string[]) {
+/** A table that is hidden until it is shown first. It has only the names that begin with `prefix`. */
+function section(title: string, columns: readonly string[], prefix = "") {
   const [frame, showRows] = liveTable(title, ...columns, "");
   const status = h("p.quiet");
   const element = h("div", { hidden: true }, title !== "Locks" && h("h2", title), frame, status);
@@ -134,7 +167,8 @@ function section(title: string, columns: readonly string[]) {
     showRows(rows);
     stacked(frame);
     const more = hasMore ? `The first ${shownMax} are shown.` : "";
-    const none = `There are no ${title.toLowerCase()} now${isPartial ? " that this token may read" : ""}.`;
+    const which = prefix === "" ? "now" : `beginning with ${keyText(prefix)}`;
+    const none = `There are no ${title.toLowerCase()} ${which}${isPartial ? " that this token may read" : ""}.`;
     setText(status, rows.length === 0 ? none : more);
     element.hidden = false;
   };
@@ -144,12 +178,17 @@ function section(title: string, columns: readonly string[]) {
 /** `plural` is the last part of the route, and the field of its response. */
 async function list<Item>(
   plural: string,
-  { prefix, limit }: { readonly prefix?: string; readonly limit: number },
+  {
+    limit,
+    ...part
+  }: { readonly prefix?: string; readonly cursor?: string; readonly limit: number },
   signal: AbortSignal,
 ): Promise<Listed<Item>> {
-  const path = withQuery(dataPath(`/v1/${plural}`), { limit: String(limit), prefix });
-  const answer = await askNode<Record<string, readonly Item[]>>(path, { signal });
-  return { items: answer[plural] ?? [], hasMore: answer["cursor"] !== undefined };
+  const path = withQuery(dataPath(`/v1/${plural}`), { limit: String(limit), ...part });
+  const answer = await askNode<Record<string, readonly Item[]> & { cursor?: string }>(path, {
+    signal,
+  });
+  return { items: answer[plural] ?? [], cursor: answer.cursor };
 }
 
 async function isVisibleLease(id: number, signal: AbortSignal): Promise<boolean> {
@@ -195,7 +234,7 @@ const placesText = ({ places = [] }: Lease): string =>
 function leaseRow(view: OpenView, lease: Lease): LiveRow {
   const { id, remainingMs, keys, accessToken } = lease;
   const revoke = async (): Promise<string | false | null> => {
-    const { items } = await list<Lease>("leases", { limit: leasesMax }, view.signal);
+    const { items } = await list<Lease>("leases", { limit: pageLeases }, view.signal);
     const current = items.find((each) => each.id === id);
     if (current === undefined) return false;
     const parts = [amountText(current.keys, "key"), placesText(current)].filter(Boolean);

@@ -172,7 +172,7 @@ function open(): void {
   const { title, heading: text = title, body } = view;
   document.title = `${title} · kv`;
   replace(heading, text);
-  replace(main, heading, actionResult(), ...place.around(body));
+  replace(main, place.age, heading, actionResult(), ...place.around(body));
   openTab = name === "key" || name === "versions" ? "keys" : name;
   for (const each of tabs) setAttribute(each.link, "aria-current", each.name === openTab && "page");
   showTabs();
@@ -247,9 +247,21 @@ async function refused(): Promise<void> {
   if (isLoggingIn) return;
   isLoggingIn = true;
   closeView();
+  replace(account);
   await logIn();
   isLoggingIn = false;
+  const address = allowedAddress();
+  if (address !== null) history.replaceState(null, "", address);
   open();
+}
+
+/** The address of a view that the token allows. Null if it allows the view that the tab has asked for. */
+function allowedAddress(): string | null {
+  const allowed = tabs.filter(({ link }) => !link.hidden);
+  const own = allowed.find(({ name }) => name === openTab);
+  if (own === undefined) return allowed[0]?.link.hash ?? null;
+  const isElsewhere = keyspaceOfTabs(rights ?? {}, chosenKeyspace()) !== chosenKeyspace();
+  return isElsewhere && !selector.hidden ? own.link.hash : null;
 }
 
 /** The reload discards all that the tab has, so the next user finds nothing. */

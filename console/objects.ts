@@ -129,7 +129,7 @@ function allKinds(view: OpenView): View {
     title: "Objects",
     body: [
       h("div.tools", searchField("Go to a kind, or to kind/id", "", open)),
-      pagedTable(view, { label: "Kinds", columns, empty, read }),
+      pagedTable(view, { label: "Kinds", columns, empty, read, isCostly: true }),
     ],
   };
 }
@@ -191,7 +191,7 @@ function oneKind(view: OpenView, kind: string): View {
   const states = new PreviewReader(signal);
   const showCounts = (counts: readonly number[]): void =>
     callSections.forEach((name, at) => showCount(name, countText(counts[at] ?? 0)));
-  view.follow({ read: (visible) => callCounts(kind, visible), show: showCounts });
+  view.follow({ read: (visible) => callCounts(kind, visible), show: showCounts, isCostly: true });
 
   const readObjects = async (
     start: string | undefined,

@@ -5,24 +5,29 @@
  *   load     reads a costly or unchanging part until that succeeds once
  *   button   runs a change once, reads all parts again, and tells the result
  *
- * The error of a part stands above the view until the part is read again. Meanwhile the page says how old its data is.
+ * The error of a part stands above the view until the part is read again. A part is *old* if it has an error, or if its data
+ * is overdue for any reason: a slow link, a frozen node, a hidden tab, or the rest after a costly read. While a part is old, the
+ * page says so, and nothing is green.
  */
 
 import { ownToken } from "./access.ts";
-import { sleep } from "./api.ts";
+import { codeOf, sleep } from "./api.ts";
 import { h, refresh, replace, type Child } from "./dom.ts";
 import { timeText } from "./format.ts";
 import { errorNote, note, poll, sentence } from "./view.ts";
 
 const pollMs = 2_000;
 /**
- * Each look at a long list is slow. The pause after it is this many times as long, so an open tab stays a small load. One slow
+ * The pause after a look at a costly part is this many times as long as the look, so an open tab stays a small load. One slow
  * look and a look that fails do not count, because they have probably waited for a leader.
  */
 const restFactor = 20;
 const restMsMax = 60_000;
-/** If a look takes longer, the page says how old its data is. The request times out much later. */
-const lateMs = 5_000;
+/** Data is old if its age exceeds the usual pause by this time. A request times out much later. */
+const overdueMs = 4_000;
+const ageCheckMs = 500;
+/** A read that has failed with one of these codes is not repeated, because it would fail again. */
+const finalCodes = new Set(["forbidden", "bad_request", "cross_shard", "compacted"]);
 
 /** A part of a view that shows data. */
 export interface ViewPart<Found> {
@@ -31,14 +36,25 @@ export interface ViewPart<Found> {
   /** Withdraws statements that must not outlast an error, such as "All nodes are up". */
   readonly failed?: (error: unknown) => void;
   readonly pauseMs?: number;
+  /** The work of the node grows with the data, as in a count. Other reads are slow only because of the link. */
+  readonly isCostly?: boolean | undefined;
 }
 
 interface PartState {
   readonly error?: Error;
-  readonly isLate?: boolean;
-  /** The wall time of the data that the part shows. */
+  /** The wall time at which the read of the shown data began. */
   readonly shownMs?: number | undefined;
+  /** The usual time until the next data. Infinity if the part expects none. */
+  readonly pauseMs?: number;
 }
+
+/** The wall clock counts the sleep of a computer too, but it may be set back. */
+const isOld = ({ error, shownMs, pauseMs = Infinity }: PartState): boolean =>
+  shownMs !== undefined &&
+  (error !== undefined || Math.abs(Date.now() - shownMs) > pauseMs + overdueMs);
+
+/** A view without requests would not notice that its token is revoked. */
+const checkToken = async (): Promise<void> => void (await ownToken().catch(() => {}));
 
 /**
  * A change. It resolves to the sentence that tells its success, to false if its subject has changed since it was shown, and to
@@ -70,8 +86,9 @@ export class OpenView {
   readonly query: URLSearchParams;
   /** Aborts when another view is opened. So an old response never reaches a newer view. */
   readonly signal: AbortSignal;
+  /** Says when the data is old. It stands above the heading, because a heading may judge the cluster. */
+  readonly age = h("div.age");
   readonly #errors = h("div");
-  readonly #content = h("div");
   readonly #reading = h("p.quiet", { role: "status", hidden: true }, "Reading…");
   readonly #parts = new Map<object, PartState>();
   readonly #looks: (() => Promise<void>)[] = [];
@@ -79,17 +96,17 @@ export class OpenView {
   constructor(query: URLSearchParams, signal: AbortSignal) {
     this.query = query;
     this.signal = signal;
+    poll(signal, ageCheckMs, async () => this.#showAge());
   }
 
   /** The elements of the view, with `body` below its errors. */
   around(body: readonly Child[]): readonly Child[] {
-    replace(this.#content, ...body);
-    return [this.#errors, this.#content, this.#reading];
+    return [this.#errors, h("div", ...body), this.#reading];
   }
 
   /** Returns a function that reads the part at once. */
   follow<Found>(part: ViewPart<Found>): () => Promise<void> {
-    const look = this.#poll(part, this.signal);
+    const look = this.#poll(part, this.signal, part.pauseMs ?? pollMs);
     this.#looks.push(look);
     return look;
   }
@@ -99,18 +116,21 @@ export class OpenView {
     const show = (found: Found): void => {
       loaded.abort();
       part.show(found);
-      // A view without requests would not notice that its token is revoked.
-      poll(this.signal, pollMs, async () => void (await ownToken().catch(() => {})));
+      poll(this.signal, pollMs, checkToken);
     };
-    this.#poll({ ...part, show }, AbortSignal.any([this.signal, loaded.signal]));
+    this.#poll({ ...part, show }, AbortSignal.any([this.signal, loaded.signal]), Infinity);
   }
 
-  /** Sets the error of a part, or ends it with null. Only a part that follows a stream calls this itself. */
-  report(part: object, error: unknown): void {
+  /**
+   * Sets the error of a part, or ends it with null. Only a part that follows a stream calls this itself. `pauseMs` is the longest
+   * time between two reports of a healthy stream.
+   */
+  report(part: object, error: unknown, pauseMs = Infinity): void {
     const { shownMs } = this.#parts.get(part) ?? {};
-    const state = error === null ? { shownMs: Date.now() } : { error: error as Error, shownMs };
-    this.#parts.set(part, state);
-    this.#showStates();
+    this.#setState(
+      part,
+      error === null ? { shownMs: Date.now(), pauseMs } : { error: error as Error, shownMs },
+    );
   }
 
   /** Reads all parts that the view follows. */
@@ -146,55 +166,50 @@ export class OpenView {
     return button;
   }
 
-  #poll<Found>(part: ViewPart<Found>, until: AbortSignal): () => Promise<void> {
+  /** `validMs` is the time after which the data of the part needs a new read. */
+  #poll<Found>(part: ViewPart<Found>, until: AbortSignal, validMs: number): () => Promise<void> {
     const { read, show, failed, pauseMs = pollMs } = part;
     let newest = 0;
     let [lastMs, beforeMs] = [0, 0];
     const look = async (signal = until): Promise<void> => {
-      const [own, startMs] = [++newest, performance.now()];
+      const [own, startMs, shownMs] = [++newest, performance.now(), Date.now()];
       [lastMs, beforeMs] = [0, lastMs];
-      const timer = setTimeout(() => own === newest && this.#markLate(part), lateMs);
       try {
         const found = await read(signal);
         lastMs = performance.now() - startMs;
         if (own !== newest || signal.aborted) return;
         show(found);
-        this.report(part, null);
+        this.#setState(part, { shownMs, pauseMs: validMs });
       } catch (error) {
         if (own !== newest || signal.aborted) return;
         failed?.(error);
         this.report(part, error);
-      } finally {
-        clearTimeout(timer);
       }
     };
-    this.#parts.set(part, {});
-    this.#showStates();
+    this.#setState(part, {});
     poll(until, pauseMs, async (visible) => {
+      if (finalCodes.has(codeOf(this.#parts.get(part)?.error))) return checkToken();
       await look(visible);
-      await sleep(Math.min(restMsMax, restFactor * Math.min(lastMs, beforeMs)) - pauseMs);
+      if (part.isCostly)
+        await sleep(Math.min(restMsMax, restFactor * Math.min(lastMs, beforeMs)) - pauseMs);
     });
     return look;
   }
 
-  #markLate(part: object): void {
-    this.#parts.set(part, { ...this.#parts.get(part), isLate: true });
-    this.#showStates();
-  }
-
-  #showStates(): void {
+  #setState(part: object, state: PartState): void {
+    this.#parts.set(part, state);
     const states = [...this.#parts.values()];
     const messages = new Set(states.flatMap(({ error }) => error?.message ?? []));
-    const oldTimes = states.flatMap(({ error, isLate, shownMs = [] }) =>
-      error || isLate ? shownMs : [],
-    );
-    const isOld = oldTimes.length > 0;
-    refresh(
-      this.#errors,
-      ...[...messages].map((message) => note("bad", sentence(message))),
-      isOld && note("warn", `The data below is from ${timeText(Math.min(...oldTimes))}.`),
-    );
-    this.#content.classList.toggle("old", isOld);
+    refresh(this.#errors, ...[...messages].map((message) => note("bad", sentence(message))));
     this.#reading.hidden = states.every(({ error, shownMs }) => error ?? shownMs);
+    this.#showAge();
+  }
+
+  #showAge(): void {
+    const times = [...this.#parts.values()].filter(isOld).flatMap(({ shownMs = [] }) => shownMs);
+    if (times.length === 0) return refresh(this.age);
+    const again = h("button", { click: () => void this.lookAgain() }, "Refresh");
+    const text = `The data below is from ${timeText(Math.min(...times))}.`;
+    refresh(this.age, note("warn", text, this.#looks.length > 0 && again));
   }
 }

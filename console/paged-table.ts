@@ -22,6 +22,8 @@ export interface PagedList {
   readonly columns: readonly string[];
   /** The text for an empty list. Without it, the label is a heading, and an empty list shows nothing. */
   readonly empty?: string;
+  /** See `ViewPart`. */
+  readonly isCostly?: boolean;
   /** `cursor` is undefined for the first page. */
   readonly read: (cursor: string | undefined, signal: AbortSignal) => Promise<TablePage>;
   readonly pauseMs?: number;

@@ -116,7 +116,7 @@ function allQueues(view: OpenView): View {
         searchField("Go to a queue", "", (name) => go("queues", { name })),
         searchField("Only queues that begin with", begin, (text) => go("queues", { begin: text })),
       ),
-      pagedTable(view, { label: "Queues", columns, empty, read }),
+      pagedTable(view, { label: "Queues", columns, empty, read, isCostly: true }),
       h(
         "p.quiet",
         "A queue is listed while it has unfinished jobs, schedules, a pause or a limit. Waiting workers do not count.",
@@ -239,7 +239,7 @@ function oneQueue(view: OpenView, name: string): View {
     gate.hidden = gateText(status) === "";
     setText(gate, `This queue is ${gateText(status)}.`);
   };
-  view.follow({ read, show });
+  view.follow({ read, show, isCostly: true });
   const goToJob = searchField("Go to a job", "", (job) => go("queues", { name, job }));
   return {
     title: name,

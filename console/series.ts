@@ -4,7 +4,7 @@ import type { SeriesData } from "../client/series/series.ts";
 import { readableBelow } from "./access.ts";
 import { askNode, withQuery } from "./api.ts";
 import { h, refresh, replace, searchField, setText } from "./dom.ts";
-import { chartOf, valueOf } from "./figures/chart.ts";
+import { chartOf, valueOf, type Chart } from "./figures/chart.ts";
 import { averageText, keyText, momentText, numberText } from "./format.ts";
 import { dataPath } from "./keyspace-choice.ts";
 import type { OpenView } from "./open-view.ts";
@@ -35,6 +35,8 @@ export function seriesView(view: OpenView): View {
   const from = query.get("from") ?? "-1h";
   const charts = h("dl.tiles.charts");
   const status = h("p.quiet");
+  /** By series: the time that the pointer has chosen. It outlasts a refresh, which draws new charts. */
+  const pointed = new Map<string, number>();
   const [limits, next] = [h("div"), h("div.actions")];
   const choices = Object.entries(ranges).map(([each, text]) => {
     const click = (): void => go("series", { prefix, cursor, from: each });
@@ -64,7 +66,10 @@ export function seriesView(view: OpenView): View {
   const show = ({ found, answers, remark }: Awaited<ReturnType<typeof read>>): void => {
     refresh(limits, remark);
     const [first] = answers;
-    replace(charts, ...found.names.map((name, at) => first && chart(name, answers[at] ?? first)));
+    replace(
+      charts,
+      ...found.names.map((name, at) => first && chart(name, answers[at] ?? first, pointed)),
+    );
     const range = first && `${momentText(first.from)} to ${momentText(first.to)}`;
     setText(status, first ? `${range}, in steps of ${first.step}` : "There are no series here.");
     const more = { prefix, from, cursor: found.cursor };
@@ -73,7 +78,7 @@ export function seriesView(view: OpenView): View {
       found.cursor && h("a.button", { href: viewAddress("series", more) }, "Show more"),
     );
   };
-  view.follow({ read, show, pauseMs: pollMs });
+  view.follow({ read, show, pauseMs: pollMs, isCostly: true });
   return {
     title: "Series",
     body: [
@@ -91,12 +96,15 @@ export function seriesView(view: OpenView): View {
 }
 
 /** The newest bucket as text, above the chart. The pointer chooses another one. */
-function chart(name: string, { from, to, series, events }: SeriesData): HTMLElement {
+function chart(name: string, data: SeriesData, pointed: Map<string, number>): HTMLElement {
+  const { from, to, series, events } = data;
   const isSum = events.includes(name);
   const buckets = series[name] ?? [];
   const value = h("span", "–");
   const when = h("p", "No values in this time");
-  const show = (bucket = buckets.at(-1)): void => {
+  const show = (): void => {
+    const time = pointed.get(name) ?? Infinity;
+    const bucket = buckets.findLast((each) => each.time <= time) ?? buckets[0];
     if (bucket === undefined) return;
     const isAverage = !isSum && bucket.count > 1;
     setText(value, (isAverage ? averageText : numberText)(valueOf(bucket, isSum)));
@@ -105,15 +113,21 @@ function chart(name: string, { from, to, series, events }: SeriesData): HTMLElem
   show();
   const drawn = buckets.length > 0 && chartOf(buckets, { from, to, isSum });
   const choose = ({ offsetX, currentTarget }: PointerEvent): void => {
-    const time = from + ((to - from) * offsetX) / (currentTarget as Element).clientWidth;
-    show(buckets.findLast((bucket) => bucket.time <= time) ?? buckets[0]);
+    pointed.set(name, from + ((to - from) * offsetX) / (currentTarget as Element).clientWidth);
+    show();
+  };
+  // A finger leaves the chart at the end of each tap.
+  const leave = ({ pointerType }: PointerEvent): void => {
+    if (pointerType !== "touch") pointed.delete(name);
+    show();
   };
   const attributes = {
     viewBox: "0 0 100 100",
     preserveAspectRatio: "none",
     "aria-hidden": true,
+    pointerdown: choose,
     pointermove: choose,
-    pointerleave: () => show(),
+    pointerleave: leave,
   };
   return h(
     "div",
@@ -126,9 +140,14 @@ function chart(name: string, { from, to, series, events }: SeriesData): HTMLElem
         h(
           "div.chart",
           h("svg.spark", attributes, h("path", { d: drawn.line }), h("path", { d: drawn.area })),
-          h("p", numberText(drawn.high)),
-          h("p", numberText(drawn.low)),
+          ...edgeTexts(drawn).map((text) => h("p", text)),
         ),
     ),
   );
+}
+
+/** The upper and the lower edge. They have all their digits only if fewer would make them equal. */
+function edgeTexts({ high, low }: Chart): string[] {
+  const isNarrow = high !== low && averageText(high) === averageText(low);
+  return [high, low].map(isNarrow ? numberText : averageText);
 }

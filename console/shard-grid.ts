@@ -123,7 +123,6 @@ function rowOfShard(keyspace: LayoutKeyspace, shard: LayoutShard, to?: readonly 
   const quota = maxBytes === null ? null : maxBytes / Math.max(1, shards.length);
   const used = bytes === null || quota === null ? null : bytes / quota;
   const keys = shard.keys === undefined ? "" : `${amountText(shard.keys, "key")}, `;
-  const [slowest] = replicas.toSorted((a, b) => (b.lag ?? 0) - (a.lag ?? 0));
   const badges = new Map(replicas.map((each) => [each.node, badgeOf(each, to)]));
   const [tone, state] = conditionOf(keyspace, shard, {
     isFull: (used ?? 0) > 1,
@@ -140,12 +139,15 @@ function rowOfShard(keyspace: LayoutKeyspace, shard: LayoutShard, to?: readonly 
     badges,
     size:
       keys + (bytes === null ? "–" : bytesText(bytes)) + (quota ? ` of ${bytesText(quota)}` : ""),
-    lag: slowest?.lag
-      ? `${countText(slowest.lag)} on node ${slowest.node}`
-      : leader === null
-        ? "–"
-        : "0",
+    lag: leader === null ? "–" : lagText(replicas),
   };
+}
+
+function lagText(replicas: readonly LayoutReplica[]): string {
+  const [slowest] = replicas.toSorted((a, b) => (b.lag ?? 0) - (a.lag ?? 0));
+  if (slowest?.lag) return `${countText(slowest.lag)} on node ${slowest.node}`;
+  const unknown = replicas.find(({ lag }) => lag === null);
+  return unknown ? `unknown on node ${unknown.node}` : "0";
 }
 
 function conditionOf(

@@ -30,7 +30,7 @@ export function valuePanel(key: string, value: Uint8Array, label = "Value"): HTM
   const buttons = forms.map((form) => {
     const choose = (): void => {
       chosen = form;
-      show(shownBytes);
+      show(form === "JSON" ? Infinity : shownBytes);
     };
     return h("button", { click: choose }, form);
   });

@@ -1,9 +1,10 @@
 /** The common part of all views: addresses, errors, and work that stops while the tab is hidden. */
 
 import { nameOfDefault } from "../client/keyspaces/keyspace-name.ts";
+import type { Duplicate } from "../client/values/error.ts";
 import { RequestError, sleep, withQuery, type QueryParameters } from "./api.ts";
 import { h, icon, labelled, refresh, replace, textField, type Child } from "./dom.ts";
-import { keyText } from "./format.ts";
+import { keyText, visibleText } from "./format.ts";
 import { chosenKeyspace } from "./keyspace-choice.ts";
 
 /** The part of the page that an address such as `#keys?prefix=user/` opens. */
@@ -37,10 +38,12 @@ export function viewAddress(view: ViewName, parameters: QueryParameters = {}): s
   });
 }
 
-/** Opens another view, as a click on a link does. */
-export const go = (view: ViewName, parameters?: QueryParameters): void => {
+/** Opens a view. If it is open already, it opens again, so a repeated search has a new result. */
+export function go(view: ViewName, parameters?: QueryParameters): void {
+  const before = location.hash;
   location.hash = viewAddress(view, parameters);
-};
+  if (location.hash === before) dispatchEvent(new HashChangeEvent("hashchange"));
+}
 
 /** A heading: links to the views above, and the name of this one. */
 export const trail = (
@@ -81,7 +84,22 @@ export const sentence = (text: string): string =>
 export function errorNote(error: unknown): HTMLElement {
   const isUnsure = error instanceof RequestError && error.isUnsure;
   const outcome = isUnsure ? "it is not known whether the change was made: " : "";
-  return note("bad", sentence(outcome + (error as Error).message));
+  const duplicate = error instanceof RequestError && error.duplicate;
+  return note(
+    "bad",
+    sentence(outcome + (error as Error).message),
+    duplicate && holderLine(duplicate),
+  );
+}
+
+/** The node names the holder only if the token may read it. */
+function holderLine({ fields, values = [], holder }: Duplicate): HTMLElement | false {
+  const taken = values.map((value, at) => `${fields[at]} ${JSON.stringify(value)}`).join(" and ");
+  const owner =
+    holder === undefined
+      ? "A key that you may not read"
+      : h("a", { href: viewAddress("key", { name: holder }) }, keyText(holder));
+  return taken !== "" && h("div", owner, ` already has ${visibleText(taken)}.`);
 }
 
 /** The heading of a view that judges the cluster in one sentence. */

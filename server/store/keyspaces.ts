@@ -123,7 +123,7 @@ const replicaJson = namedObject("Replica", {
     "`absent`: the node answers, but its replica does not run.",
   ),
   isWanted: documented(v.boolean(), "False for a replica that is about to be deleted."),
-  lag: documented(v.nullable(natural), "Committed entries that it lacks. Null without a leader."),
+  lag: documented(v.nullable(natural), "Committed entries that it lacks. Null if unknown."),
   isBehind: optionalField(v.boolean(), "True if it lacks entries, and has not caught up lately."),
   isLate: optionalField(
     v.boolean(),

@@ -47,7 +47,7 @@ export class Pages {
 
   static async of(
     browser: Browser,
-    options: Partial<Look> & Pick<BrowserContextOptions, "deviceScaleFactor"> = {},
+    options: Partial<Look> & Pick<BrowserContextOptions, "deviceScaleFactor" | "hasTouch"> = {},
   ): Promise<Pages> {
     const context = await browser.newContext({
       locale: "en-US",
