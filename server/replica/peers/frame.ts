@@ -23,7 +23,8 @@ import { writeUint32 } from "../../state/commands/command-header.ts";
 
 export const frameHeaderBytes = 12;
 export const payloadBytesMax = 8 << 20;
-export const groupMax = 2 ** 32 - 1;
+/** The highest number of a Raft group. */
+export const groupNumberMax = 2 ** 32 - 1;
 
 const incarnationBytes = 16;
 export const routeBytes = 2 * incarnationBytes;
@@ -48,7 +49,7 @@ export function shardFrameHeader(
   const { group, from, to } = route;
   const length = routeBytes + head.byteLength + (tail?.byteLength ?? 0);
   assert(length <= payloadBytesMax, "a payload fits into a frame");
-  assert(Number.isInteger(group) && group > 0 && group <= groupMax, "a shard has a group");
+  assert(Number.isInteger(group) && group > 0 && group <= groupNumberMax, "a shard has a group");
   // The buffer comes from a pool, which is much faster. All of its bytes are written below.
   const header = Buffer.allocUnsafe(frameHeaderBytes + routeBytes);
   const written = header.write(from + to, frameHeaderBytes, "hex");

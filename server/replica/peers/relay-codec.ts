@@ -11,7 +11,7 @@ import type {
   RelayContent,
   RelayRequestHead,
 } from "../../protocol/relay-message.ts";
-import { groupMax } from "./frame.ts";
+import { groupNumberMax } from "./frame.ts";
 import { MalformedMessage, MessageFields, namesByNumber } from "./message-fields.ts";
 
 /** Maximum headers, and maximum exchanges, in one message. */
@@ -143,7 +143,7 @@ function readRequestHead(f: MessageFields): RelayRequestHead {
     bodyBytes: f.integer(),
     data: f.bytes(),
   };
-  if (head.group > groupMax) throw new MalformedMessage(`a group is above ${groupMax}`);
+  if (head.group > groupNumberMax) throw new MalformedMessage(`a group is above ${groupNumberMax}`);
   requireFit(head);
   return head;
 }
