@@ -6,9 +6,8 @@ import { operation, ownCommand, type Declaration } from "../../api/operations/co
 import { booleanField, timeField } from "../../api/operations/common-fields.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import { documented, nodeIdField, optionalField, withTraits } from "../../store/field.ts";
-import { parseDuration } from "../../store/format/duration.ts";
+import { parseDuration, stepText } from "../../store/format/duration.ts";
 import { reply, type ReplyForms } from "../../store/format/reply-forms.ts";
-import { stepText } from "../series/store/series-json.ts";
 import { renderLine } from "../../store/format/terminal-text.ts";
 import { repairJson, type RepairState } from "../../store/keyspaces.ts";
 import { changingCatalog, nodeWord, undoFlag } from "./move-operations.ts";

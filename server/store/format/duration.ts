@@ -35,3 +35,9 @@ export function parsePause(text: string): number | null {
   const ms = Math.max(0, Math.ceil(Number(digits) * (units[unit] ?? NaN)));
   return ms <= ttlMsMax ? ms : null;
 }
+
+/** A duration in the greatest unit that divides it, or else in seconds. `parseDuration` reads that text. */
+export function stepText(stepMs: number): string {
+  const unit = ["d", "h", "m"].find((each) => stepMs % (units[each] ?? NaN) === 0) ?? "s";
+  return `${stepMs / (units[unit] ?? NaN)}${unit}`;
+}

@@ -7,7 +7,6 @@
 import type { NodeId } from "../../../raft/entry.ts";
 import { wantedVoters, type VoteHandover } from "../../../replica/members/member-change.ts";
 import type { Catalog, Shard } from "../../../state/catalog/catalog.ts";
-import { stepText } from "../../series/store/series-json.ts";
 import type { Absences } from "./absences.ts";
 import { liveShards, nameOfShard, nodesInMaintenance } from "../placement/catalog-views.ts";
 import type { ClusterSurvey } from "../health/default-survey.ts";
@@ -23,6 +22,7 @@ import {
 import { hasMajority, type ShardSurvey } from "../health/shard-survey.ts";
 import { nodeIn, nodesLeftBehind, withNodesDown } from "../placement/topology.ts";
 import { copyObstacle } from "./vote-plan.ts";
+import { stepText } from "../../../store/format/duration.ts";
 
 export interface RepairSources extends ClusterSurvey {
   readonly absences: Pick<Absences, "downMs" | "isOnProbation">;

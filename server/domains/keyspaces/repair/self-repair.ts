@@ -18,7 +18,6 @@ import type { NodeId } from "../../../raft/entry.ts";
 import type { VoteHandover } from "../../../replica/members/member-change.ts";
 import type { ClusterAnswer } from "../../../replica/members/membership.ts";
 import { evictedNodes, type Catalog, type RepairDecision } from "../../../state/catalog/catalog.ts";
-import { stepText } from "../../series/store/series-json.ts";
 import type { RepairState } from "../../../store/keyspaces.ts";
 import { Absences } from "./absences.ts";
 import { decisionsIn, movesBetween, nodesInMaintenance } from "../placement/catalog-views.ts";
@@ -31,6 +30,7 @@ import { missedNodes, planRepair, type RepairPlan } from "./repair-plan.ts";
 import { nodeIn, nodesLeftBehind, withNodesDown, withSpace } from "../placement/topology.ts";
 import type { KeptReplica, ReplicasOptions } from "../../../replica/shards/replicas.ts";
 import type { RepairFindings } from "../health/health.ts";
+import { stepText } from "../../../store/format/duration.ts";
 
 export interface SelfRepairOptions extends Pick<
   ReplicasOptions<KeptReplica>,

@@ -21,10 +21,10 @@ import {
   type SeriesValue,
 } from "../state/series-command.ts";
 import { Fields, reading } from "../../../store/format/json-fields.ts";
-import { stepText } from "../store/series-json.ts";
 import { isLikeSeconds, parseTimePoint, timePointForm } from "../../../store/format/time-point.ts";
 import { levels } from "../state/series-levels.ts";
 import { badRequest, invalidValue, type Failure, type Result } from "../../../store/failure.ts";
+import { stepText } from "../../../store/format/duration.ts";
 
 type SeriesValues = Result<{ readonly value: readonly SeriesValue[] }>;
 

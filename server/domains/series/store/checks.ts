@@ -10,12 +10,12 @@ import {
   type SeriesLevel,
   type SeriesValue,
 } from "../state/series-command.ts";
-import { stepText } from "./series-json.ts";
 import { isLikeSeconds, timePointForm } from "../../../store/format/time-point.ts";
 import { levels } from "../state/series-levels.ts";
 import { badRequest, invalidValue, type Failure } from "../../../store/failure.ts";
 import { seriesAnswerMax, seriesPointsMax, seriesReadMax } from "./series-port.ts";
 import type { AskedRange } from "./plan.ts";
+import { stepText } from "../../../store/format/duration.ts";
 
 /** The clock of a client may be ahead by this time. A later value is refused. */
 const aheadMsMax = 60_000;

@@ -2,6 +2,7 @@
 
 import type { SeriesLevel } from "../state/series-command.ts";
 import type { SeriesAnswer } from "./series-port.ts";
+import { stepText } from "../../../store/format/duration.ts";
 
 /** Times are in milliseconds since 1970. */
 export const seriesJson = (answer: Extract<SeriesAnswer, { readonly ok: true }>): object => ({
@@ -18,15 +19,3 @@ export const levelsJson = (levels: readonly SeriesLevel[]) => ({
     levels.map(({ stepMs, keptMs }) => [stepText(stepMs), stepText(keptMs)]),
   ),
 });
-
-const units = [
-  ["d", 86_400_000],
-  ["h", 3_600_000],
-  ["m", 60_000],
-] as const;
-
-/** A time in its greatest unit, in a form that can be read as a duration. */
-export function stepText(stepMs: number): string {
-  const [unit, ms] = units.find(([, each]) => stepMs % each === 0) ?? ["s", 1_000];
-  return `${stepMs / ms}${unit}`;
-}
