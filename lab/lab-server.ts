@@ -134,7 +134,7 @@ export class LabServer {
     });
     const objects = objectPort(this.registry, logError, trials);
     const port: ClientPort = {
-      ...portsOfStore(store, clock),
+      ...portsOfStore(store),
       operations,
       objects: shards === null ? objects : noObjects,
       keyspaces: shards?.process.keyspaces ?? noKeyspaces,
@@ -248,11 +248,8 @@ export class LabServer {
       responses: store.responses,
       lead: () => store.lead,
       notReady: () => store.notReady,
-      jobs: {
-        replica: store,
-        wallMs: () => clock.wallMs(),
-        random: { bytes: this.#randomBytes },
-      },
+      random: { bytes: this.#randomBytes },
+      replica: store,
     };
   }
 }
@@ -272,6 +269,6 @@ function keyspaceRequestsOf(
     random,
     replicas,
     isStandby: () => false,
-    objectsIn: (name) => (name === keyspace ? parts.objects : null),
+    hostedIn: (name) => (name === keyspace ? { objects: parts.objects } : null),
   });
 }

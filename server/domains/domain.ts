@@ -11,6 +11,7 @@ import type { DeclaresQueries } from "../state/declared/query.ts";
 import type { DeclaresView } from "../state/declared/view.ts";
 import type { DeclaresIndexedLists } from "../store/format/list-condition.ts";
 import type { DeclaresPastView } from "../replica/requests/past-reads.ts";
+import type { DeclaresPort } from "../api/access/domain-ports.ts";
 
 export interface Domain
   extends
@@ -24,7 +25,8 @@ export interface Domain
     DeclaresQueries,
     DeclaresView,
     DeclaresIndexedLists,
-    DeclaresPastView {
+    DeclaresPastView,
+    DeclaresPort {
   readonly name: string;
   /** The routes and commands that concern the whole cluster. */
   readonly declarations?: readonly Declaration[];

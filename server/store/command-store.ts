@@ -1,10 +1,10 @@
 /**
  * The store interface of the prompt and the commands. It uses the client library to reach a cluster, or a node in the same process.
  * Most commands only call `send`. The other methods serve commands that need several requests, or data that is not JSON.
+ * A domain adds such a method with `declare module`.
  */
 
 import type { Failure, Result } from "./failure.ts";
-import type { TakenJob, Taking } from "../domains/jobs/store/job-port.ts";
 import type { ListRowsOptions } from "./options.ts";
 import type { ListAnswer, Store } from "./store.ts";
 import type { WatchAnswer, WatchOptions } from "./watching.ts";
@@ -62,6 +62,4 @@ export interface CommandStore extends Pick<Store, "put" | "get" | "delete" | "st
   /** Shows how far a long read is, apart from its result. Only the commands of a shell have it. */
   readonly showProgress?: ((text: string) => void) | undefined;
   send(request: SentRequest, options: SendOptions): Promise<Result<NodeAnswer>>;
-  /** Waits as long as `asked` says. Resolves to null if no job is due by then. */
-  takeJob(queue: string, asked: Taking): Promise<Result<{ readonly job: TakenJob | null }>>;
 }

@@ -7,7 +7,6 @@ import type { Lab } from "../../lab/lab.ts";
 import type { StoryCluster } from "../../lab/story-cluster.ts";
 import { localOrigin } from "../../node/http/local-fetch.ts";
 import { declared } from "../../server/app/operations.ts";
-import { portsOfStore } from "../../server/app/replica-store.ts";
 import { must } from "../../server/base/assert.ts";
 import { labOptions } from "../../lab/process/options.ts";
 import { dropCaches, longestPutMs, withCluster } from "./cold-disks.ts";
@@ -43,7 +42,7 @@ const watchPast: Read = async ({ process }, since) => {
   return keys;
 };
 
-const denoOf = ({ process }: LabServer) => portsOfStore(process.store, process.clock).deno;
+const denoOf = ({ process }: LabServer) => process.store.ports.deno;
 
 const range = { op: "range", prefix: "k/", limit: 1_000 };
 const denoRange = { start: Uint8Array.of(1), end: Uint8Array.of(255), limit: 500, reverse: false };
@@ -113,7 +112,8 @@ async function putAll({ process }: LabServer, keyOf: (at: number) => string, tex
 /** Returns a revision after which all keys below `k/` have changed. */
 async function fill(server: LabServer): Promise<number> {
   assert.ok(
-    (await server.process.store.indexes.create({ prefix: "i/", fields: ["a"], flat: false })).ok,
+    (await server.process.store.ports.indexes.create({ prefix: "i/", fields: ["a"], flat: false }))
+      .ok,
   );
   await putAll(server, (at) => `i/${at}`, "{}");
   // Each version has a page of the history to itself.

@@ -192,11 +192,11 @@ scenario("a duplicate names its holder only to a token that may read it", async 
   const { store } = scene.server;
   const byEmail = { prefix: "user/", fields: ["email"], flat: false, unique: true };
   await store.put("user/secret", Buffer.from('{"email":1}'));
-  await store.indexes.create(byEmail);
+  await store.ports.indexes.create(byEmail);
   await until(
     "the index is ready",
     settleMs,
-    async () => (await store.indexes.count({ ...byEmail, equals: [] }, {})).ok,
+    async () => (await store.ports.indexes.count({ ...byEmail, equals: [] }, {})).ok,
   );
   await scene.token("admin", { admin: true });
   for (const prefix of ["user/", "user/7"]) {

@@ -78,14 +78,11 @@ const zeros = { bytes: (length: number) => new Uint8Array(length) };
 
 export class PromptStore extends TestStore implements CommandStore {
   readonly #reach = {
-    port: { store: this },
+    port: { ...this.ports, store: this },
     node: {
       wallMs: () => this.timeMs,
-      jobs: {
-        replica: this,
-        wallMs: () => this.timeMs,
-        random: zeros,
-      },
+      random: zeros,
+      replica: this,
     },
   } as unknown as Reach;
   readonly #options = {

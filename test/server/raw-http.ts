@@ -65,7 +65,7 @@ export function gateOf(
   return new Gate({
     table: store.tokenTable,
     open: {
-      ...portsOfStore(store, store.clock),
+      ...portsOfStore(store),
       objects,
       keyspaces: noKeyspaces,
       operations: {
@@ -104,11 +104,8 @@ export function optionsOf(store: TestStore, options: Partial<HttpOptions> = {}):
     notReady: () => null,
     version: "1.2.3",
     wallMs: () => store.clock.wallMs(),
-    jobs: {
-      replica: store,
-      wallMs: () => store.clock.wallMs(),
-      random: systemRandom,
-    },
+    random: systemRandom,
+    replica: store,
     responses: new ResponseBudget(defaultLimits, systemClock),
     page: async () => testPage,
     hosts: new Set(["localhost", "127.0.0.1"]),

@@ -62,7 +62,7 @@ const compactionTicksMax = 100;
 /** The methods that `failure` replaces. */
 const requests = {
   store:
-    "put delete atomic transact transactEach deleteRange writeDeno get getMany queryEach list count history watch refresh " +
+    "put delete atomic transact transactEach deleteRange get getMany queryEach list count history watch refresh " +
     "status members changeMembers transferLeadership trace compact",
   series: "add read names remove levels lengthen",
   indexes: "create drop status list rows count",
@@ -106,8 +106,9 @@ export class TestStore extends ReplicaStore {
     this.formed(node.replica, clusterId, node.start(this.tokenTable));
     this.#interceptWrites();
     this.#interceptRequests(this, requests.store);
-    this.#interceptRequests(this.series, requests.series);
-    this.#interceptRequests(this.indexes, requests.indexes);
+    this.#interceptRequests(this.access, "write");
+    this.#interceptRequests(this.ports.series, requests.series);
+    this.#interceptRequests(this.ports.indexes, requests.indexes);
   }
 
   /** The time of the log. It must not go back. */

@@ -10,7 +10,7 @@ const bugs: readonly PlantedBug[] = [
     replace:
       "{ ...answer, row: msSince(answer.row.expiresMs, this.#now()) > 0 ? null : rowAt(answer.row, this.#now()) }",
     also: {
-      file: "server/app/replica-store.ts",
+      file: "server/replica/requests/replica-reads.ts",
       find: 'const mayExpire = asked.meta.level !== "local"',
       replace: 'const mayExpire = asked.query.type !== "get"',
     },

@@ -4,7 +4,7 @@ import type { PlantedBug } from "./planted-bugs.ts";
 
 const bounds = "server/replica/requests/replica-calls.ts";
 const poll = "server/store/long-poll.ts";
-const client = "server/app/replica-store.ts";
+const client = "server/replica/requests/replica-reads.ts";
 
 export const plantedReadBugs: readonly PlantedBug[] = [
   {

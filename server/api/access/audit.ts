@@ -11,7 +11,6 @@ import type { TransactionCommand } from "../../state/commands/transaction.ts";
 
 import type { Clock } from "../../ports.ts";
 import { withoutTokens, type Failure } from "../../store/failure.ts";
-import type { ListRowsOptions } from "../../store/options.ts";
 import type { TransactEachAnswer } from "../../store/store.ts";
 import type { GuardedCall } from "./guard.ts";
 import { needsOfOperation } from "./needs.ts";
@@ -71,11 +70,10 @@ export class Audit {
   }
 
   /** Whether `answered` logs something for this call. */
-  logs({ method, needs, given }: GuardedCall): boolean {
+  logs({ method, needs, given, row }: GuardedCall): boolean {
     if (isOfOperator(needs)) return true;
     if (this.#options.scope !== "all") return false;
-    if (method === "list") return (given[0] as ListRowsOptions).keysOnly !== true;
-    if (method === indexRows) return (given[1] as ListRowsOptions).keysOnly !== true;
+    if (row.listsValues !== undefined) return row.listsValues(...given);
     return method === revokeLease || listOf(needs).some(isWrite);
   }
 
@@ -85,7 +83,8 @@ export class Audit {
 
   answered(caller: Caller, call: GuardedCall, answer: AuditedAnswer): void {
     const { token, from, keyspace } = caller;
-    const { method, needs, given, isRead = false } = call;
+    const { method, needs, given, row } = call;
+    const isRead = row.effect === "read";
     const who = { by: nameOf(token), ...(keyspace !== undefined && { keyspace }) };
     const outcome = answer.ok ? "ok" : answer.outcome === "unknown" ? "unknown" : "failed";
     const revision = answer.ok && !isRead ? answer.revision : undefined;
@@ -98,7 +97,7 @@ export class Audit {
       else this.#write(method, outcome, fields);
       return;
     }
-    if (method === "list" || method === indexRows) {
+    if (row.listsValues !== undefined) {
       if (answer.ok) this.#listed("list", { ...who, ...keysOf(needs as Need), from });
       return;
     }
@@ -163,9 +162,6 @@ export const nameOf = ({ id, stored }: KnownToken): string => `${stored.name}(${
 
 /** It deletes the keys that are attached to the lease. */
 const revokeLease = "sessions.revokeLease";
-
-/** It is logged as a listing of its prefix, because a query has values. */
-const indexRows = "indexes.rows";
 
 const listOf = (needs: GuardedCall["needs"]): readonly Need[] =>
   "kind" in needs ? [needs] : needs;

@@ -1,18 +1,15 @@
 /** Everything that a request over HTTP can reach. The gate gives each request its own view of it (`gate.ts`). */
 
 import type { BackupPort } from "../../store/backup.ts";
-import type { DenoPort } from "../../domains/deno/store/deno-port.ts";
 import type { Result } from "../../store/failure.ts";
 import type { KeyspacePort } from "../../store/keyspaces.ts";
 import type { SourcePort, StandbyPort } from "../../store/standby.ts";
-import type { ObjectPort } from "../../domains/objects/store/object-port.ts";
 import type { SessionLists } from "../../store/sessions.ts";
 import type { Store } from "../../store/store.ts";
+import type { DomainPorts } from "./domain-ports.ts";
 
-export interface ClientPort {
+export interface ClientPort extends DomainPorts {
   readonly store: Store;
-  readonly objects: ObjectPort;
-  readonly deno: DenoPort;
   readonly lists: SessionLists;
   readonly keyspaces: KeyspacePort;
   readonly operations: OperationsPort;

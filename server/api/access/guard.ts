@@ -5,20 +5,18 @@ import type { AuditedAnswer } from "./audit.ts";
 import { wrappedMethods } from "./forward.ts";
 import type { ClientPort } from "./client-port.ts";
 import {
-  denoNeeds,
-  indexNeeds,
-  objectNeeds,
   keyspaceNeeds,
   listNeeds,
   operationsNeeds,
-  seriesNeeds,
   sessionNeeds,
   storeNeeds,
   tokenNeeds,
   type MethodName,
   type NeedsOf,
+  type MethodNeeds,
 } from "./needs.ts";
 import { mayChange, type Need } from "./rights.ts";
+import { wrappedPorts } from "./domain-ports.ts";
 
 /** A call that has not been made yet. */
 export interface GuardedCall {
@@ -26,8 +24,8 @@ export interface GuardedCall {
   readonly method: string;
   readonly needs: Need | readonly Need[];
   readonly given: readonly unknown[];
-  /** The method never changes anything. */
-  readonly isRead?: boolean;
+  /** The row of the method in its table of needs. */
+  readonly row: MethodNeeds;
 }
 
 type Check = (call: GuardedCall) => Failure | null | Promise<Failure | null>;
@@ -48,7 +46,8 @@ function guarded<Port extends object>(
   needs: NeedsOf<Port>,
   { guard, group = "" }: { readonly guard: Guard; readonly group?: string },
 ): Pick<Port, MethodName<Port>> {
-  return wrappedMethods(port, needs, (forward, { effect, needs: find }, name) => {
+  return wrappedMethods(port, needs, (forward, row, name) => {
+    const { effect, needs: find } = row;
     const method = group + name;
     const runAny = ({ given }: GuardedCall): Promise<unknown> =>
       forward(given[0], given[1], given[2]);
@@ -71,7 +70,7 @@ function guarded<Port extends object>(
     const admitted = (call: GuardedCall): Promise<unknown> =>
       guard.hears?.(call) === true ? audited(call) : run(call);
     return (a, b, c) => {
-      const call = { method, needs: find(a, b, c), given: [a, b, c], isRead: effect === "read" };
+      const call = { method, needs: find(a, b, c), given: [a, b, c], row };
       const failure = guard.check(call);
       if (failure === null) return admitted(call);
       if (!(failure instanceof Promise)) return Promise.resolve(failure);
@@ -80,20 +79,19 @@ function guarded<Port extends object>(
   });
 }
 
-export const guardedPort = (
-  { store, objects, deno, lists, keyspaces, operations }: ClientPort,
-  guard: Guard,
-): ClientPort => ({
-  store: {
-    ...guarded(store, storeNeeds, { guard }),
-    sessions: guarded(store.sessions, sessionNeeds, { guard, group: "sessions." }),
-    tokens: guarded(store.tokens, tokenNeeds, { guard, group: "tokens." }),
-    series: guarded(store.series, seriesNeeds, { guard, group: "series." }),
-    indexes: guarded(store.indexes, indexNeeds, { guard, group: "indexes." }),
-  },
-  objects: guarded(objects, objectNeeds, { guard, group: "objects." }),
-  deno: guarded(deno, denoNeeds, { guard, group: "deno." }),
-  operations: guarded(operations, operationsNeeds, { guard }),
-  keyspaces: guarded(keyspaces, keyspaceNeeds, { guard, group: "keyspaces." }),
-  lists: guarded(lists, listNeeds, { guard }),
-});
+export function guardedPort(port: ClientPort, guard: Guard): ClientPort {
+  const { store, lists, keyspaces, operations } = port;
+  return {
+    ...wrappedPorts(port, (own, { name, methods }) =>
+      guarded(own, methods, { guard, group: `${name}.` }),
+    ),
+    store: {
+      ...guarded(store, storeNeeds, { guard }),
+      sessions: guarded(store.sessions, sessionNeeds, { guard, group: "sessions." }),
+      tokens: guarded(store.tokens, tokenNeeds, { guard, group: "tokens." }),
+    },
+    operations: guarded(operations, operationsNeeds, { guard }),
+    keyspaces: guarded(keyspaces, keyspaceNeeds, { guard, group: "keyspaces." }),
+    lists: guarded(lists, listNeeds, { guard }),
+  };
+}

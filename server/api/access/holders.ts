@@ -29,14 +29,3 @@ export function resultWithoutHolder(result: BatchedResult, rights: KeyspaceRight
   if (!violation?.holder || mayRead(rights, violation.holder)) return result;
   return { ...result, why: { ...result.why, violation: { ...violation, holder: null } } };
 }
-
-/** The failure of the call of an object. Its method may have passed on the error of a write to any key. */
-export function callWithoutHolder(failure: Failure, rights: KeyspaceRights): Failure {
-  const { duplicate, ...rest } = failure;
-  if (duplicate === undefined || mayRead(rights, duplicate.key))
-    return shownFailure(failure, rights);
-  return {
-    ...rest,
-    detail: "the method has written a value that another key has in a unique index",
-  };
-}

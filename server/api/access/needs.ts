@@ -15,16 +15,12 @@ import { streamOfKey, streamRowsPrefix } from "../../domains/streams/state/strea
 import { archiveElections } from "../../store/archive.ts";
 import type { ClusterPort } from "../../store/cluster.ts";
 import { rangeOf, type RowSelection } from "../../store/options.ts";
-import type { DenoPort } from "../../domains/deno/store/deno-port.ts";
 import type { KeyspacePort } from "../../store/keyspaces.ts";
-import type { ObjectPort } from "../../domains/objects/store/object-port.ts";
-import type { SeriesPort } from "../../domains/series/store/series-port.ts";
 import type { QueueName, SessionLists, SessionPort } from "../../store/sessions.ts";
 import type { Store } from "../../store/store.ts";
 import type { TokenPort } from "../../store/tokens.ts";
 import type { OperationsPort } from "./client-port.ts";
 import type { KeyAction, Need } from "./rights.ts";
-import type { IndexPort } from "../../domains/indexes/store/index-port.ts";
 
 type Method = (...given: never[]) => Promise<unknown>;
 
@@ -48,6 +44,10 @@ export interface MethodNeeds<Given extends readonly unknown[] = unknown[]> {
   readonly effect: Effect;
   /** Returns the rights that a call with these arguments requires. */
   readonly needs: (...given: Given) => Need | readonly Need[];
+  /** For a listing: whether the call returns values. The audit log then has a line with the range that the call needs. */
+  readonly listsValues?: (...given: Given) => boolean;
+  /** The write reads the newest state itself if this node may lack a change of the tokens. So the gate does not wait for that. */
+  readonly catchesUp?: boolean;
 }
 
 /** It maps the keys of `Port` itself, so an editor leads from a method to its row, and from a row to its method. */
@@ -64,11 +64,11 @@ const row =
 const [reads, writes, streams] = [row("read"), row("write"), row("stream")];
 
 /** The rows of a stream need the right on its name. */
-const onKey =
+export const onKey =
   (action: KeyAction) =>
   (key: string): Need => ({ kind: "key", action, key: streamOfKey(key) ?? key });
 
-const onRange =
+export const onRange =
   (action: KeyAction) =>
   (selection: RowSelection): Need => {
     const { prefix = "" } = selection;
@@ -79,7 +79,7 @@ const onRange =
     return { kind: "range", action, range: rangeOf(names || selection) };
   };
 
-const one = (kind: "anyWrite" | "monitor" | "backup" | "admin" | "nothing") => (): Need => ({
+export const one = (kind: "anyWrite" | "monitor" | "backup" | "admin" | "nothing") => (): Need => ({
   kind,
 });
 
@@ -99,7 +99,7 @@ export const storeNeeds: NeedsOf<Store> = {
   get: reads(onKey("read")),
   getMany: reads((keys) => keys.map(onKey("read"))),
   delete: writes(onKey("write")),
-  list: reads(onRange("read")),
+  list: { ...reads(onRange("read")), listsValues: ({ keysOnly }) => keysOnly !== true },
   count: reads(onRange("read")),
   history: reads(onKey("read")),
   atomic: writes(({ key }) => onKey("write")(key)),
@@ -190,55 +190,6 @@ export const operationsNeeds: NeedsOf<OperationsPort> = {
   standby: reads(one("monitor")),
   changeStandby: writes(one("admin")),
   promote: writes(one("admin")),
-};
-
-/** The name of a series counts as a key. */
-export const seriesNeeds: NeedsOf<SeriesPort> = {
-  add: writes((values) => [...new Set(values.map(({ name }) => name))].map(onKey("write"))),
-  read: reads(({ names, prefix = "" }) => names?.map(onKey("read")) ?? onRange("read")({ prefix })),
-  names: reads(onRange("read")),
-  remove: writes((selection) =>
-    "name" in selection ? onKey("write")(selection.name) : onRange("write")(selection),
-  ),
-  // They say nothing about series.
-  levels: reads(one("nothing")),
-  lengthen: writes(one("admin")),
-};
-
-/** The `start` and `end` of a query are values, so they must not narrow the range of keys. */
-export const onIndex = ({ prefix }: { readonly prefix: string }): Need =>
-  onRange("read")({ prefix });
-
-export const indexNeeds: NeedsOf<IndexPort> = {
-  create: writes(one("admin")),
-  drop: writes(one("admin")),
-  status: reads(onIndex),
-  // A token sees only the indexes that it may read (`owned-store.ts`). With `nothing`, the gate would treat the list as public.
-  list: reads(() => []),
-  rows: reads(onIndex),
-  count: reads(onIndex),
-};
-
-/** A method may write all keys of its object. */
-export const objectNeeds: NeedsOf<ObjectPort> = {
-  call: writes(({ kind, id }) => [
-    onKey("write")(`${kind}/${id}`),
-    onRange("write")({ prefix: `${kind}/${id}/` }),
-  ]),
-};
-
-/** The rows of a database count as keys below `deno/NAME/`, and those of the unnamed one as keys below `deno//`. */
-const onDatabase =
-  (action: KeyAction) =>
-  (database: string): Need =>
-    onRange(action)({ prefix: `deno/${database}/` });
-
-export const denoNeeds: NeedsOf<DenoPort> = {
-  write: writes(onDatabase("write")),
-  writeEach: writes(onDatabase("write")),
-  read: reads(onDatabase("read")),
-  exists: reads((prefix) => onRange("read")({ prefix })),
-  watch: streams(onDatabase("watch")),
 };
 
 /** Both sides are checked, because the token must not learn from a refusal which of them would run. */

@@ -10,7 +10,8 @@
  */
 
 import type { Clock, Timer } from "../../ports.ts";
-import { staleFailure, type Failure } from "../../store/failure.ts";
+import { staleFailure, type Failure, type Result } from "../../store/failure.ts";
+import type { ReadMeta } from "../../store/options.ts";
 
 export interface TokenCurrencyOptions {
   readonly clock: Pick<Clock, "every" | "monotonicMs">;
@@ -108,4 +109,28 @@ export class TokenCurrency {
     this.#trusted.abort();
     this.#trusted = new AbortController();
   }
+}
+
+/**
+ * A node without a leader cannot learn that a token was revoked. After this time without one, it shows its state to no
+ * token any more.
+ */
+const tokenStaleMs = 600_000;
+
+const staleTokens = (since: string): Failure =>
+  staleFailure(
+    `this node has not caught up with a leader ${since}, so it cannot tell whether the token is still valid; ` +
+      "ask another node, or connect a standby to its source",
+  );
+
+/** Returns why a token may have been revoked without this node's knowledge. `ageMs` is the age of the node's state. */
+export function doubtAt(ageMs: number | null | undefined): Failure | null {
+  if (ageMs === null || ageMs === undefined) return staleTokens("since its start");
+  return ageMs > tokenStaleMs ? staleTokens(`for ${tokenStaleMs / 60_000} minutes`) : null;
+}
+
+/** The answer to a read with a token. A local read fails if the node cannot tell any more whether the token is valid. */
+export function unlessStale<T extends Result<Partial<ReadMeta>>>(answer: T): T | Failure {
+  if (!answer.ok || answer.level !== "local") return answer;
+  return doubtAt(answer.ageMs) ?? answer;
 }

@@ -6,6 +6,7 @@
 import type { WholeAnswer } from "./answer.ts";
 import { reasonPhrase } from "./reason-phrase.ts";
 import { withoutTokens, httpStatusOf, type Failure } from "../../store/failure.ts";
+import { isBytes } from "../../../client/wire/realms.ts";
 
 /** `Retry-After` for failures that do not name a time. */
 const retryAfterSecondsDefault = 1;
@@ -80,4 +81,14 @@ export function methodNotAllowed(method: string, allowed: string): WholeAnswer {
     { ok: false, code: "method_not_allowed", detail },
     { write, headers: { Allow: allowed } },
   );
+}
+
+/** Whether the problem document of an answer has this code. The answer may come from another node. */
+export const hasCode = (answer: { readonly body: unknown }, code: Failure["code"]): boolean =>
+  hasText(answer, `"code":"${code}"`);
+
+/** False for a body that arrives over time. */
+export function hasText({ body }: { readonly body: unknown }, part: string): boolean {
+  const text = isBytes(body) ? new TextDecoder().decode(body) : body;
+  return typeof text === "string" && text.includes(part);
 }

@@ -2,7 +2,6 @@
 
 import type { NodeId } from "../../raft/entry.ts";
 import type { Failure, Result } from "../../store/failure.ts";
-import type { JobSurroundings } from "../../domains/jobs/store/job-surroundings.ts";
 import type { FailureDomain, KeyspacePort } from "../../store/keyspaces.ts";
 import type { ResponseBudget } from "../../budget/response-budget.ts";
 import type { ClusterGuardOptions } from "../access/cluster-guard.ts";
@@ -11,8 +10,10 @@ import type { WebGuardOptions } from "../access/web-guard.ts";
 import type { WebPage } from "../http/web-page.ts";
 import type { BodyQueue } from "./body-queue.ts";
 import type { KeyspaceRouter } from "./keyspace-request.ts";
+import type { Random } from "../../ports.ts";
+import type { LocalReplica } from "../access/replica-access.ts";
 
-/** Information about the node that every operation may read. It gives no access to stored data. */
+/** Information about the node that every operation may read. Only `replica` gives access to stored data. */
 export interface NodeFacts extends ClusterGuardOptions {
   /** The keyspace in which operations run, for their messages. Missing for `default`. */
   readonly keyspace?: string;
@@ -24,7 +25,9 @@ export interface NodeFacts extends ClusterGuardOptions {
   usesHttps?(): boolean;
   /** Milliseconds since 1970. */
   wallMs(): number;
-  readonly jobs: JobSurroundings;
+  readonly random: Pick<Random, "bytes">;
+  /** The replica of that keyspace or shard. It checks no rights. */
+  readonly replica: LocalReplica;
   readonly responses: ResponseBudget;
   /** One for all keyspaces of the node. Without it, no body waits. */
   readonly bodyQueue?: BodyQueue;

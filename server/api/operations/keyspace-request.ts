@@ -11,13 +11,13 @@ import {
 } from "../../state/catalog/catalog.ts";
 import { badRequest, invalidValue, shownValue, type Failure } from "../../store/failure.ts";
 import type { KeyspacePath } from "../../store/format/keyspace-path.ts";
-import type { ObjectPort } from "../../domains/objects/store/object-port.ts";
 import type { KnownToken } from "../access/token-table.ts";
 import type { RequestHead } from "../http/answer.ts";
 import type { HttpOptions } from "./http-options.ts";
 import type { Answering, Arrived, OperationAnswer } from "./operation.ts";
 import type { Resource } from "./routes.ts";
 import { withHeaders } from "./with-headers.ts";
+import type { DomainPorts } from "../access/domain-ports.ts";
 
 export interface KeyspaceRequest {
   /** Its target has no prefix. */
@@ -30,8 +30,8 @@ export interface KeyspaceRequest {
   readonly dropped?: Failure | null;
   /** Makes the answer for a failure, in the form of the request's protocol. */
   readonly refuse: (failure: Failure) => OperationAnswer;
-  /** Answers with the port of `default`, or with other objects in it. */
-  readonly answerHere: (objects?: ObjectPort) => Answering;
+  /** Answers with the port of `default`, in which `hosted` replaces ports of domains. */
+  readonly answerHere: (hosted?: Partial<DomainPorts>) => Answering;
   /** If false, the answer depends on no data, so `answerHere` gives it for every keyspace that exists. */
   readonly needsReplica: boolean;
 }

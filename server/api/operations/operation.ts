@@ -135,6 +135,11 @@ export interface HttpOperation<
   serve?(call: Arrived, options: HttpOptions, resource: Resource): Answering;
   /** Wraps the execution at the node that the client has asked. `execute` may relay the request to another node. */
   atFirstNode?(execute: () => Answering, call: Arrived, node: NodeFacts): Answering;
+  /**
+   * The operation runs code of the program around a node, which *hosts* a port. Other nodes may lack that code, so the next one is
+   * asked if `lacksCode` is true of a response. Such a response must say that nothing was executed.
+   */
+  readonly hosted?: { readonly lacksCode: (answer: OperationAnswer) => boolean };
   /** `public` needs neither a token nor a known host. `own` asks the gate and the guards itself. */
   readonly access?: "public" | "own";
   /** For another protocol: the response to a request that is rejected before the operation runs. Default: a problem document. */

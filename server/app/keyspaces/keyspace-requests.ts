@@ -14,9 +14,9 @@
  * A node whose own replica is in good order does all steps, and checks the token once. No node relays a request that it has got
  * by the relay, unless its history is too short (`past-requests.ts`). A request for all shards becomes one request for each, from step 4 on, and the first node merges the answers.
  *
- * A node that has the methods of the keyspace's objects can run their calls with or without a replica. Without shards it
- * always does. With shards, the first replica with the method runs the call, and the leader is asked first. So the calls of
- * an object meet on one node, and share their transactions.
+ * The program around a node may *host* ports of a keyspace. That node can run a `hosted` operation with or without a replica.
+ * Without shards it always does. With shards, the first replica with the code runs the operation, and the leader is asked first.
+ * So the calls for one key meet on one node, and can share their transactions.
  *
  * The catalog of a node may be old. So the node reads the newest one before it says that a keyspace does not exist. An old
  * list of replicas only costs attempts, because a node without a serving replica rejects the request.
@@ -29,7 +29,7 @@ import { passedGate } from "../../api/access/gate.ts";
 import { KeyspaceGate } from "../../api/access/keyspace-gate.ts";
 import { requestClassOf } from "../../api/http/admission.ts";
 import { isWrite } from "../../api/http/answer.ts";
-import { problemAnswer } from "../../api/http/problem.ts";
+import { problemAnswer, hasCode } from "../../api/http/problem.ts";
 import { HttpDispatcher } from "../../api/operations/dispatcher.ts";
 import { runOperation } from "../../api/operations/input.ts";
 import {
@@ -45,9 +45,8 @@ import type { Resource } from "../../api/operations/routes.ts";
 import type { AllShards } from "../../api/operations/shard-concern.ts";
 import { withHeaders } from "../../api/operations/with-headers.ts";
 import { showingMap, showShardMap } from "../../domains/keyspaces/shard-map.ts";
-import { callObject } from "../../domains/objects/routes/operations.ts";
 import type { Limits } from "../../limits.ts";
-import type { Network, Random } from "../../ports.ts";
+import type { Network, Random, Clock } from "../../ports.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Replica } from "../../replica/loop/replica.ts";
 import { Relay, type RelayedAnswer, type RelayedRequest } from "../../replica/relay/relay.ts";
@@ -64,7 +63,6 @@ import {
 } from "../../state/catalog/catalog-table.ts";
 import type { Shard } from "../../state/catalog/catalog.ts";
 import type { Failure } from "../../store/failure.ts";
-import { noObjects, type ObjectPort } from "../../domains/objects/store/object-port.ts";
 import { keyspacePathOf } from "../../store/format/keyspace-path.ts";
 import { routes } from "../app.ts";
 import {
@@ -79,8 +77,6 @@ import { answerFromLongest, readsPast, type PastRequest } from "./past-requests.
 import {
   arrivedOf,
   attemptOf,
-  hasCode,
-  lacksMethod,
   relayedAnswerOf,
   relayedContentOf,
   saysSick,
@@ -93,20 +89,23 @@ import {
 } from "./replica-api.ts";
 import { chooseShard, type ShardChoice } from "./shard-choice.ts";
 import { neverAborted } from "../../base/never-aborted.ts";
+import { must } from "../../base/assert.ts";
+import type { DomainPorts } from "../../api/access/domain-ports.ts";
 
 export interface KeyspaceRequestsOptions extends Pick<
   ReplicaApiOptions,
-  "clock" | "contact" | "gate" | "node" | "port"
+  "contact" | "gate" | "node" | "port"
 > {
   readonly self: NodeId;
+  readonly clock: Clock;
   readonly random: Random;
   readonly limits: Limits;
   readonly network: Network;
   readonly catalog: Pick<CatalogAccess, "table" | "newest">;
   readonly replicas: Pick<Replicas<ServedReplica>, "preferred" | "serving" | "nodesFor">;
   readonly isStandby: () => boolean;
-  /** Null if this node does not have the methods of the objects in that keyspace. */
-  readonly objectsIn: (keyspace: string) => ObjectPort | null;
+  /** The ports that the program around the node hosts for that keyspace. Null if there are none. */
+  readonly hostedIn: (keyspace: string) => Partial<DomainPorts> | null;
   /** Executes a request that was relayed to group 0, and so to this node itself. Null rejects it. */
   readonly executeForNode?: ExecuteRelayed;
   /** The replica of `default`. Without it, no request for `default` goes to another node. */
@@ -118,8 +117,8 @@ interface ShardRequest extends Pick<KeyspaceRequest, "call" | "path" | "refuse" 
   readonly access: Access;
   /** Whether the next replica is asked after this answer, which says that nothing was executed. */
   readonly isInsufficient?: (answer: OperationAnswer) => boolean;
-  /** It calls an object in a keyspace with shards. */
-  readonly isCall?: boolean;
+  /** It is a `hosted` operation in a keyspace with shards. */
+  readonly isHosted?: boolean;
 }
 
 /** A request at the replica of a group on this node. */
@@ -151,11 +150,11 @@ export class KeyspaceRequests {
   readonly relay: Relay;
   readonly #options: KeyspaceRequestsOptions;
   readonly #routing: ShardRouting;
-  /** Has its own experience, because a node that lacks a method serves all other requests. */
-  readonly #callRouting: ShardRouting;
+  /** Has its own experience, because a node that lacks the code of a `hosted` operation serves all other requests. */
+  readonly #hostRouting: ShardRouting;
   readonly #apis = new WeakMap<ServedReplica, ReplicaApi>();
-  /** By keyspace. Only the objects of their ports are used. */
-  readonly #objectGates = new Map<string, KeyspaceGate>();
+  /** By keyspace. Only their hosted ports are used. */
+  readonly #hostGates = new Map<string, KeyspaceGate>();
   #shortCount = 0;
   #isStopping = false;
 
@@ -177,7 +176,7 @@ export class KeyspaceRequests {
       isSilent: (id) => id !== self && this.relay.isSilent(id),
     };
     this.#routing = new ShardRouting(routing);
-    this.#callRouting = new ShardRouting({
+    this.#hostRouting = new ShardRouting({
       ...routing,
       knownLeader: ({ group }) => replicas.serving(group)?.replica?.leadership.leaderId ?? null,
     });
@@ -303,22 +302,24 @@ export class KeyspaceRequests {
       return merged.then((answer) => ("code" in answer ? refuse(answer) : answer));
     }
     if (!request.needsReplica) return request.answerHere();
-    const isCall =
-      operationOf(request)?.id === callObject.id && this.#shardIn(found, choice) !== null;
-    return isCall ? this.#call(found, choice, request) : this.#answerOn(found, choice, request);
+    const isHosted =
+      operationOf(request)?.hosted !== undefined && this.#shardIn(found, choice) !== null;
+    if (isHosted) return this.#answerAtHost(found, choice, request);
+    return this.#answerOn(found, choice, request);
   }
 
-  async #call(
+  async #answerAtHost(
     found: FoundKeyspace,
     shard: number,
     request: KeyspaceRequest & ShardRequest,
   ): Promise<OperationAnswer> {
-    const objects = this.#objectsFor(request);
+    const { lacksCode } = must(operationOf(request)?.hosted, "the operation is hosted");
+    const hosted = this.#hostedFor(request);
     if (found.shards.length === 1)
-      return objects === null ? this.#answerOn(found, shard, request) : request.answerHere(objects);
-    const call = { ...request, isCall: true, isInsufficient: lacksMethod };
+      return hosted === null ? this.#answerOn(found, shard, request) : request.answerHere(hosted);
+    const call = { ...request, isHosted: true, isInsufficient: lacksCode };
     const answer = await this.#answerOn(found, shard, call);
-    return objects !== null && lacksMethod(answer) ? request.answerHere(objects) : answer;
+    return hosted !== null && lacksCode(answer) ? request.answerHere(hosted) : answer;
   }
 
   /** For a request that every shard answers alike. A shard without a majority is the last choice. */
@@ -368,16 +369,20 @@ export class KeyspaceRequests {
     return { keyspace: name, layout, clock, limits, responses, clusterId, ask };
   }
 
-  /** The objects as the client may use them. Null if this node has no methods for the keyspace. */
-  #objectsFor({ access, call, path, token }: KeyspaceRequest & ShardRequest): ObjectPort | null {
-    const { gate, objectsIn, port } = this.#options;
+  /** The hosted ports as the client may use them. Null if this node hosts none for the keyspace. */
+  #hostedFor(request: KeyspaceRequest & ShardRequest): Partial<DomainPorts> | null {
+    const { gate, hostedIn, port } = this.#options;
+    const { access, call, path, token } = request;
     const { name: keyspace } = path;
-    const objects = objectsIn(keyspace);
-    if (objects === null || access === "trusted") return objects;
-    const scope = { keyspace, open: { ...port, objects }, storeOf: () => port.store };
-    const own = this.#objectGates.get(keyspace) ?? new KeyspaceGate(gate, scope);
-    this.#objectGates.set(keyspace, own);
-    return own.portOf(token, call.requester).objects;
+    const hosted = hostedIn(keyspace);
+    if (hosted === null || access === "trusted") return hosted;
+    const own = this.#hostGates.getOrInsertComputed(keyspace, () => {
+      const scope = { keyspace, open: { ...port, ...hosted }, storeOf: () => port.store };
+      return new KeyspaceGate(gate, scope);
+    });
+    const guarded = own.portOf(token, call.requester);
+    const names = Object.keys(hosted) as (keyof DomainPorts)[];
+    return Object.fromEntries(names.map((name) => [name, guarded[name]]));
   }
 
   /** Null if the replicas belong to the cluster from which this one was recovered. */
@@ -412,7 +417,7 @@ export class KeyspaceRequests {
     const { replicas } = this.#options;
     const own =
       call.target === leaderProbe ? replicas.serving(shard.group) : replicas.preferred(shard);
-    const replica = request.isCall && !isStandby ? null : own;
+    const replica = request.isHosted && !isStandby ? null : own;
     if (replica === null && isStandby) return refuse(notOnStandby(path.name));
     if (replica === null && this.#isStopping && access !== "trusted")
       return refuse(stoppingFailure);
@@ -480,7 +485,7 @@ export class KeyspaceRequests {
         : ({ kind: "answered", answer } as const);
     };
     if (isShort) this.#shortCount++;
-    const routed = (request.isCall ? this.#callRouting : this.#routing).route({
+    const routed = (request.isHosted ? this.#hostRouting : this.#routing).route({
       shard,
       signal,
       isWrite: isWrite(method, target),
@@ -558,7 +563,7 @@ export class KeyspaceRequests {
         ...this.#options,
         place,
         isDeleted: () => this.#options.catalog.table.find(place.keyspace) === null,
-        objects: this.#options.objectsIn(place.keyspace) ?? noObjects,
+        hosted: this.#options.hostedIn(place.keyspace),
       });
       this.#apis.set(replica, api);
     }

@@ -7,13 +7,12 @@
 import { isWrite } from "../../api/http/answer.ts";
 import type { OperationAnswer } from "../../api/operations/operation.ts";
 import type { Resource } from "../../api/operations/routes.ts";
-import { callObject } from "../../domains/objects/routes/operations.ts";
 import { voters } from "../../raft/configuration.ts";
 import type { NodeId } from "../../raft/entry.ts";
 import type { Replica } from "../../replica/loop/replica.ts";
 import { mayStillHappen, type Failure } from "../../store/failure.ts";
 import type { PastRequest } from "./past-requests.ts";
-import { attemptOf, lacksMethod } from "./relayed-forms.ts";
+import { attemptOf } from "./relayed-forms.ts";
 
 interface RequestForOthers extends Omit<PastRequest, "replica"> {
   readonly self: NodeId;
@@ -58,10 +57,7 @@ export async function answerFromOthers(request: RequestForOthers): Promise<Opera
   const leads = (id: NodeId): number => Number(id === replica.leadership.leaderId);
   const others = voters(replica.configuration).filter((id) => id !== self);
   for (const to of others.sort((a, b) => leads(b) - leads(a))) {
-    const attempt = attemptOf(
-      await send(to, []),
-      operation?.id === callObject.id ? lacksMethod : undefined,
-    );
+    const attempt = attemptOf(await send(to, []), operation?.hosted?.lacksCode);
     if (attempt.kind === "answered") return attempt.answer;
     if (attempt.kind === "broken" && isWrite(call.head.method, call.target))
       return request.refuse(broken);

@@ -12,6 +12,7 @@ import type { RelayAttempt } from "../../replica/relay/routing.ts";
 import type { Failure } from "../../store/failure.ts";
 import { plainTargetOf } from "../../store/format/keyspace-path.ts";
 import type { ResponseBudget } from "../../budget/response-budget.ts";
+import { hasText } from "../../api/http/problem.ts";
 
 /** Has the failure, as JSON, if the first node has not read the body. Some operations ignore the body. */
 const unreadHeader = "x-kv-unread";
@@ -95,19 +96,5 @@ export function attemptOf(
   return { kind: "answered", answer, leader: leader === undefined ? null : nodeId(Number(leader)) };
 }
 
-export const hasCode = (answer: OperationAnswer, code: Failure["code"]): boolean =>
-  hasText(answer, `"code":"${code}"`);
-
 /** Whether an answer to `/readyz` says that the node is sick. */
 export const saysSick = (answer: OperationAnswer): boolean => hasText(answer, '"sick":true');
-
-function hasText({ body }: OperationAnswer, part: string): boolean {
-  const text = isBytes(body) ? new TextDecoder().decode(body) : body;
-  return typeof text === "string" && text.includes(part);
-}
-
-/** Whether a node has not run a call of an object, because its code lacks the method, or rejects the arguments or the state. */
-export function lacksMethod(answer: OperationAnswer): boolean {
-  if (answer.status === 400) return hasText(answer, '"field":"args[');
-  return answer.status === 404 && hasCode(answer, "not_found");
-}

@@ -20,16 +20,15 @@ import type { Answering, Arrived, OperationAnswer } from "../../api/operations/o
 import type { Resource } from "../../api/operations/routes.ts";
 import { withHeaders } from "../../api/operations/with-headers.ts";
 import { portsOfStore } from "../replica-store.ts";
-import type { Clock } from "../../ports.ts";
 import type { Backups } from "../../replica/requests/backups.ts";
 import type { KeptReplica } from "../../replica/shards/replicas.ts";
 import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
-import { notApplied, type Failure, type WriteOutcome } from "../../store/failure.ts";
-import type { ObjectPort } from "../../domains/objects/store/object-port.ts";
+import type { Failure, WriteOutcome } from "../../store/failure.ts";
 import type { SourcePort } from "../../store/standby.ts";
 import { ofShard, subjectOf } from "./keyspace-failures.ts";
 import { ShardRules } from "./shard-rules.ts";
 import type { ShardStore } from "./shard-store.ts";
+import { portsOnShard, type DomainPorts } from "../../api/access/domain-ports.ts";
 
 export interface ServedReplica extends KeptReplica {
   readonly store: ShardStore;
@@ -44,11 +43,11 @@ export interface ReplicaApiOptions {
   readonly place: ShardPlace;
   /** Whether the keyspace has been deleted, which ends the replica. */
   readonly isDeleted: () => boolean;
-  readonly clock: Clock;
   readonly gate: Gate;
   /** Whether this node has reached group 0 lately. Unlike the gate, it binds every client. Default: it has. */
   readonly contact?: Pick<TokenCurrency, "check" | "isCurrent" | "doubted">;
-  readonly objects: ClientPort["objects"];
+  /** The ports that the program around the node hosts for this keyspace. */
+  readonly hosted: Partial<DomainPorts> | null;
   /** The port and the options of `default`. A replica shares their parts that concern the node. */
   readonly port: ClientPort;
   readonly node: HttpOptions;
@@ -75,13 +74,14 @@ export class ReplicaApi {
 
   constructor(replica: ServedReplica, options: ReplicaApiOptions) {
     const { store, backups, offer } = replica;
-    const { clock, gate, objects, port, node } = options;
-    const { keyspace } = options.place;
+    const { gate, hosted, place, port, node } = options;
+    const { keyspace } = place;
     this.#replica = replica;
     this.#options = options;
+    const ports = { ...portsOfStore(store), ...hosted };
     const open: ClientPort = {
-      ...portsOfStore(store, clock),
-      objects: objectsOfShard(objects, options.place),
+      ...ports,
+      ...(place.shards > 1 && portsOnShard(ports, new ShardRules(place))),
       keyspaces: port.keyspaces,
       operations: {
         ...port.operations,
@@ -100,7 +100,7 @@ export class ReplicaApi {
       ...node,
       keyspace,
       gate: this.#gate,
-      jobs: { ...node.jobs, replica: store },
+      replica: store,
       lead: () => store.lead,
       notReady: () => store.notReady,
       onBug: (error) => void (replica.repairs(error) || node.onBug?.(error)),
@@ -182,18 +182,6 @@ function unlessDisconnected(
   if (failure === null) return answer;
   if (answer.body instanceof ReadableStream) void answer.body.cancel().catch(() => {});
   return withoutContact(call, failure, "unknown");
-}
-
-/** The methods of a node reach all shards, so the store of this replica does not see the key of a call. */
-function objectsOfShard(objects: ObjectPort, place: ShardPlace): ObjectPort {
-  if (place.shards === 1) return objects;
-  const rules = new ShardRules(place);
-  return {
-    async call(asked) {
-      const failure = rules.key(`${asked.kind}/${asked.id}`);
-      return failure === null ? objects.call(asked) : notApplied(failure);
-    },
-  };
 }
 
 /** The sentences of a store speak of "the nodes" and "the leader", which are those of the shard here. */

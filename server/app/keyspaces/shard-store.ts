@@ -1,18 +1,14 @@
 /**
  * The store of a replica. If its keyspace has several shards, it rejects everything that belongs to another one
- * (`shard-rules.ts`). Every request reaches the data through these methods, also for leases, locks, jobs and objects. So a key
+ * (`shard-rules.ts`). Every request reaches the data through these methods, or through a port with the same rules (`replica-api.ts`). So a key
  * is never stored on a wrong shard, whichever node has chosen the shard. Rights are checked before.
  */
 
-import { noDenoOnShards } from "../../domains/deno/routes/operations.ts";
 import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import { notApplied, type Failure } from "../../store/failure.ts";
-import type { SeriesPort } from "../../domains/series/store/series-port.ts";
 import { namedIn } from "../../store/transaction-keys.ts";
 import { ReplicaStore, type ReplicaStoreOptions } from "../replica-store.ts";
 import { ShardRules } from "./shard-rules.ts";
-import type { IndexPort } from "../../domains/indexes/store/index-port.ts";
-import type { ReadOptions } from "../../store/options.ts";
 
 type Check = (rules: ShardRules) => Failure | null;
 type Given<Name extends keyof ReplicaStore> = ReplicaStore[Name] extends (
@@ -22,8 +18,6 @@ type Given<Name extends keyof ReplicaStore> = ReplicaStore[Name] extends (
   : never;
 
 export class ShardStore extends ReplicaStore {
-  declare readonly series: SeriesPort;
-  declare readonly indexes: IndexPort;
   readonly #place: () => ShardPlace | null;
   /** Null if the keyspace has one shard. Undefined until the catalog has named the place, which never changes. */
   #rules: ShardRules | null | undefined;
@@ -32,8 +26,6 @@ export class ShardStore extends ReplicaStore {
   constructor(options: ReplicaStoreOptions, place: () => ShardPlace | null) {
     super(options);
     this.#place = place;
-    this.series = this.#checked(this.series);
-    this.indexes = this.#checkedIndexes(this.indexes);
   }
 
   override put(...[key, value, options]: Given<"put">) {
@@ -66,10 +58,6 @@ export class ShardStore extends ReplicaStore {
   override deleteRange(...[selection, options]: Given<"deleteRange">) {
     const check: Check = (rules) => rules.selection(selection);
     return this.#refusedWrite(check) ?? super.deleteRange(selection, options);
-  }
-
-  override writeDeno(...[command, options]: Given<"writeDeno">) {
-    return this.#refusedWrite(() => noDenoOnShards) ?? super.writeDeno(command, options);
   }
 
   override get(...[key, options = {}]: Given<"get">) {
@@ -115,48 +103,6 @@ export class ShardStore extends ReplicaStore {
   override compact(revision?: number) {
     const check: Check = (rules) => rules.revision(revision, "revision");
     return this.#refusedWrite(check) ?? super.compact(revision);
-  }
-
-  /** The name of a series counts as a key. */
-  #checked(series: SeriesPort): SeriesPort {
-    return {
-      add: (values, options) =>
-        this.#refusedWrite((rules) => rules.keys(values.map(({ name }) => name))) ??
-        series.add(values, options),
-      remove: (chosen, options) =>
-        this.#refusedWrite((rules) =>
-          "name" in chosen ? rules.key(chosen.name) : rules.selection(chosen),
-        ) ?? series.remove(chosen, options),
-      read: (asked) =>
-        this.#refused(
-          (rules) => rules.keys(asked.names ?? []) ?? rules.selection(asked) ?? rules.read(asked),
-        ) ?? series.read(asked),
-      names: (part) =>
-        this.#refused((rules) => rules.selection(part) ?? rules.read(part)) ?? series.names(part),
-      levels: (options = {}) =>
-        this.#refused((rules) => rules.read(options)) ?? series.levels(options),
-      lengthen: (levels, options) => series.lengthen(levels, options),
-    };
-  }
-
-  #checkedIndexes(indexes: IndexPort): IndexPort {
-    const on =
-      (prefix: string, options: ReadOptions = {}): Check =>
-      (rules) =>
-        rules.selection({ prefix }) ?? rules.read(options);
-    return {
-      create: (asked, options) =>
-        this.#refusedWrite(on(asked.prefix)) ?? indexes.create(asked, options),
-      drop: (asked, options) =>
-        this.#refusedWrite(on(asked.prefix)) ?? indexes.drop(asked, options),
-      status: (asked) => this.#refused(on(asked.prefix)) ?? indexes.status(asked),
-      list: (prefix, options) =>
-        this.#refused(on(prefix, options)) ?? indexes.list(prefix, options),
-      rows: (query, options) =>
-        this.#refused(on(query.prefix, options)) ?? indexes.rows(query, options),
-      count: (query, options) =>
-        this.#refused(on(query.prefix, options)) ?? indexes.count(query, options),
-    };
   }
 
   /** Returns the answer if `check` fails, otherwise null. */

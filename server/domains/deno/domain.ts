@@ -5,11 +5,13 @@ import { denoDeclarations } from "./routes/operations.ts";
 import { denoCommand } from "./state/deno-execution.ts";
 import { denoResultCodec } from "./state/deno-codec.ts";
 import { denoWriteNeeds } from "./state/deno-needs.ts";
+import { port } from "./store/port.ts";
 
 export const deno: Domain = {
   name: "deno",
   needs: denoWriteNeeds,
   keyspaceDeclarations: denoDeclarations,
+  port,
   commands: [denoCommand],
   results: [denoResultCodec],
 };

@@ -9,11 +9,13 @@ import { indexSliceKinds } from "./store/slice-kinds.ts";
 import { indexReads } from "./state/index-reads.ts";
 import { indexedLists } from "./store/listed-index.ts";
 import { fieldIndexNeeds } from "./state/index-write-needs.ts";
+import { port } from "./store/port.ts";
 
 export const indexes: Domain = {
   name: "indexes",
   needs: fieldIndexNeeds,
   keyspaceDeclarations: indexDeclarations,
+  port,
   rules: { indexes: indexRules },
   layer: indexLayer,
   machine: indexMachine,

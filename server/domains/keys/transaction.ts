@@ -219,7 +219,7 @@ export const transactOperation = operation({
     const sent = read.value;
     const done = await (concernsNoJob(sent)
       ? store.transact(sent, once).then(withJsonResults)
-      : transactWithJobs(sent, { store, once, jobs: node.jobs }));
+      : transactWithJobs(sent, { store, once, jobs: node }));
     if (!done.ok) return problemAnswer(done, { write: true, fields: pathIn(done, sent) });
     return { ...done, results: done.results as (Record<string, unknown> | null)[] };
   },

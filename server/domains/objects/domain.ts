@@ -2,8 +2,10 @@
 
 import type { Domain } from "../domain.ts";
 import { objectDeclarations } from "./routes/operations.ts";
+import { port } from "./store/port.ts";
 
 export const objects: Domain = {
   name: "objects",
+  port,
   keyspaceDeclarations: objectDeclarations,
 };

@@ -7,10 +7,12 @@ import { seriesMachine } from "./state/series-machine.ts";
 import { seriesResultCodec } from "./state/series-codec.ts";
 import { pointsQuery } from "./state/series-reading.ts";
 import { namesQuery } from "./state/series-names.ts";
+import { port } from "./store/port.ts";
 
 export const series: Domain = {
   name: "series",
   keyspaceDeclarations: seriesDeclarations,
+  port,
   rules: { runSeriesCommand },
   machine: seriesMachine,
   results: [seriesResultCodec],

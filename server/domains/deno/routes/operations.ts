@@ -17,7 +17,7 @@ import { answerInKeyspace } from "../../../api/operations/keyspace-request.ts";
 import type { Arrived, HttpOperation, OperationAnswer } from "../../../api/operations/operation.ts";
 import type { Resource } from "../../../api/operations/routes.ts";
 import { queryOf } from "../../../store/format/key-path.ts";
-import type { DenoPort } from "../store/deno-port.ts";
+import { noDenoOnShards, type DenoPort } from "../store/deno-port.ts";
 import {
   badRequest,
   bugFailure,
@@ -36,11 +36,6 @@ import {
   type DenoAction,
   type DenoCall,
 } from "./routes.ts";
-
-/** It is no 501, because the clients would try again for ever. */
-export const noDenoOnShards = badRequest(
-  "this keyspace has shards, but a write of Deno KV may span any keys; use a keyspace without shards",
-);
 
 async function answerDeno(
   arrived: Arrived,
@@ -99,7 +94,7 @@ async function answerOfPort(
       port: deno,
       idempotency,
       usesDates,
-      random: options.jobs.random,
+      random: options.random,
     });
   } catch (error) {
     options.onBug?.(error);

@@ -306,7 +306,7 @@ export async function answerDenoWatch(
   const ending = new AbortController();
   const signal = AbortSignal.any([ending.signal, requester.disconnectSignal()]);
   const keys = asked.keys.map(({ key }) => key);
-  const opened = await port.watch(database, keys, signal);
+  const opened = await port.watch(database, keys, { signal });
   if (!opened.ok) return denoFailure(opened);
   const frames = framesOf(opened.states, denoPrefix(database).length);
   const stream = new ReadableStream<Uint8Array>(

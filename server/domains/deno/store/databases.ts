@@ -28,8 +28,6 @@ import { batchTransactionsMax } from "../../../state/commands/batch.ts";
 import { ttlMsMax, type Query, type QueryResult } from "../../../state/commands/command.ts";
 import { dateMsMax, dateMsMin } from "../../../state/commands/dates.ts";
 import { prefixRange } from "../../../state/commands/key-range.ts";
-import type { Need } from "../../../state/port/prefetch.ts";
-import { needsOfQuery } from "../../../state/needs.ts";
 import type { Row } from "../../../state/commands/row.ts";
 import { assert } from "../../../base/assert.ts";
 import type { Clock } from "../../../ports.ts";
@@ -44,28 +42,13 @@ import type {
 import { badRequest, notApplied, type Failure, type Result } from "../../../store/failure.ts";
 import type { WriteOptions } from "../../../store/options.ts";
 import { lacksResponseRoom } from "../../../budget/response-budget.ts";
-import type { WatchAnswer } from "../../../store/watching.ts";
 
 import { encodings, readMessage } from "./messages.ts";
 import { delay } from "../../../base/delay.ts";
 import type { AnswerOfQuery } from "../../../replica/requests/metered-reads.ts";
+import type { ReplicaAccess } from "../../../api/access/replica-access.ts";
 
 type Ranges = { readonly ranges: readonly (readonly Row[])[] };
-
-/** What a node does for the databases. */
-export interface DenoBase {
-  /** The result is that of the command. */
-  writeDeno(
-    command: DenoWriteCommand,
-    options: WriteOptions,
-  ): Promise<Result<{ readonly result: { readonly op: string } }>>;
-  /** Waits until this node has applied every write that was acknowledged before. Or returns why it has not. */
-  becomeNewest(): Promise<Failure | null>;
-  /** Calls `read` when `needs` are fetched and its response has room. All its queries see one moment. It may be called again. */
-  readNow<T>(read: (look: AnswerOfQuery) => T, needs: readonly Need[]): Promise<T | Failure>;
-  /** Reports changes of these keys, even hidden ones. */
-  watchKeys(keys: readonly string[], signal: AbortSignal): Promise<WatchAnswer>;
-}
 
 /** An election takes a second or two. */
 const holdMs = 15_000;
@@ -85,15 +68,13 @@ const rejected = (detail: string): Failure => notApplied(badRequest(detail));
 const tooMany = (what: string, count: number, max: number): Failure =>
   badRequest(`there are ${count} ${what}; the maximum is ${max}`);
 
-export type DenoClock = Pick<Clock, "wallMs" | "monotonicMs" | "after">;
-
 export class DenoDatabases implements DenoPort {
-  readonly #base: DenoBase;
-  readonly #clock: DenoClock;
+  readonly #replica: ReplicaAccess;
+  readonly #clock: Clock;
 
-  constructor(base: DenoBase, clock: DenoClock) {
-    this.#base = base;
-    this.#clock = clock;
+  constructor(replica: ReplicaAccess) {
+    this.#replica = replica;
+    this.#clock = replica.clock;
   }
 
   async write(
@@ -104,7 +85,7 @@ export class DenoDatabases implements DenoPort {
     const command = commandOf(database, write, { wallMs: this.#clock.wallMs(), usesDates });
     if ("ok" in command) return command;
     return this.#held(async () => {
-      const written = await this.#base.writeDeno(command, options);
+      const written = await this.#write(command, options);
       return written.ok ? { ok: true, result: written.result as DenoWriteResult } : written;
     }, options.signal);
   }
@@ -123,9 +104,15 @@ export class DenoDatabases implements DenoPort {
       commands.push(command);
     }
     const written = await writeLinked(commands, options, (command, { link, once }) =>
-      this.#base.writeDeno({ ...command, link }, once),
+      this.#write({ ...command, link }, once),
     );
     return written.ok ? { ok: true, results: written.results as DenoWriteResult[] } : written;
+  }
+
+  async #write(command: DenoWriteCommand, options: WriteOptions) {
+    // The access of the caller may have ended without this node's knowledge. Then `signal` aborts now.
+    const failure = this.#replica.isBehind() ? await this.#replica.refresh() : null;
+    return failure ? notApplied(failure) : this.#replica.write(command, options);
   }
 
   /** Repeats `run` until it succeeds, or fails for another reason than a missing leader, or until `signal` aborts. */
@@ -168,15 +155,15 @@ export class DenoDatabases implements DenoPort {
 
   #readNewest(queries: readonly Query[]): Promise<Result<Ranges>> {
     return this.#held(async () => {
-      const failure = await this.#base.becomeNewest();
-      return failure ?? readRanges(this.#base, queries);
+      const failure = await this.#replica.becomeNewest();
+      return failure ?? readRanges(this.#replica, queries);
     });
   }
 
   async watch(
     database: string,
     keys: readonly Uint8Array[],
-    signal: AbortSignal,
+    { signal }: { readonly signal: AbortSignal },
   ): Promise<Result<{ readonly states: WatchedStates }>> {
     if (keys.length > watchedKeysMax) return tooMany("keys", keys.length, watchedKeysMax);
     for (const key of keys) {
@@ -186,17 +173,19 @@ export class DenoDatabases implements DenoPort {
     const prefix = denoPrefix(database);
     const watched = keys.map((key) => prefix + byteText(key));
     const opened = await this.#held(
-      async () => (await this.#base.becomeNewest()) ?? this.#base.watchKeys(watched, signal),
+      async () => (await this.#replica.becomeNewest()) ?? this.#replica.watchKeys(watched, signal),
       signal,
     );
     if (!opened.ok) return opened;
     const queries = watched.map((key): Query => ({ type: "get", key }));
-    const states = async function* (base: DenoBase): WatchedStates {
+    const states = async function* (replica: ReplicaAccess): WatchedStates {
       let isChanged = true;
       const batches = opened.batches[Symbol.asyncIterator]();
       try {
         while (!signal.aborted) {
-          const found: Result<Ranges> | null = isChanged ? await readRanges(base, queries) : null;
+          const found: Result<Ranges> | null = isChanged
+            ? await readRanges(replica, queries)
+            : null;
           if (found?.ok === false && !lacksResponseRoom(found)) return;
           // While the rows wait for room, the client gets signs of life.
           yield found?.ok ? found.ranges.map(([row]) => row ?? null) : null;
@@ -209,7 +198,7 @@ export class DenoDatabases implements DenoPort {
         await batches.return?.();
       }
     };
-    return { ok: true, states: states(this.#base) };
+    return { ok: true, states: states(this.#replica) };
   }
 }
 
@@ -368,5 +357,5 @@ function valueOf(given: Mutation["value"]): DenoValue | Failure {
   return rejected(`a value has ${data.byteLength} bytes; the maximum is ${denoValueBytesMax}`);
 }
 
-const readRanges = (base: DenoBase, queries: readonly Query[]): Promise<Result<Ranges>> =>
-  base.readNow((look) => rangesOf(queries, look), queries.flatMap(needsOfQuery));
+const readRanges = (replica: ReplicaAccess, queries: readonly Query[]): Promise<Result<Ranges>> =>
+  replica.readNow(queries, (look) => rangesOf(queries, look));

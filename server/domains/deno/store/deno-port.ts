@@ -5,8 +5,13 @@
 
 import type { DenoWriteResult } from "../state/deno-write.ts";
 import type { Row } from "../../../state/commands/row.ts";
-import type { Result } from "../../../store/failure.ts";
+import { badRequest, type Result } from "../../../store/failure.ts";
 import type { WriteOptions } from "../../../store/options.ts";
+
+/** It is no 501, because the clients would try again for ever. */
+export const noDenoOnShards = badRequest(
+  "this keyspace has shards, but a write of Deno KV may span any keys; use a keyspace without shards",
+);
 
 export interface DenoWriteOptions extends Pick<
   WriteOptions,
@@ -43,7 +48,7 @@ export interface DenoPort {
   watch(
     database: string,
     keys: readonly Uint8Array[],
-    signal: AbortSignal,
+    options: { readonly signal: AbortSignal },
   ): Promise<Result<{ readonly states: WatchedStates }>>;
 }
 

@@ -71,11 +71,11 @@ export const createIndex = operation({
   errors: {
     409: "There are too many indexes.",
   },
-  async run({ store }, definition, call) {
-    const found = await store.indexes.status(definition);
+  async run({ indexes }, definition, call) {
+    const found = await indexes.status(definition);
     if (found.ok && found.state !== "blocked") return { ...found, created: false };
     if (!found.ok && found.code !== "not_found") return notApplied(found);
-    const made = await store.indexes.create(definition, call.once);
+    const made = await indexes.create(definition, call.once);
     if (made.ok || made.code !== "forbidden") return made;
     if (found.ok) return { ...found, created: false };
     const advice = creationAdvice(definition, call.node.keyspace);
@@ -101,7 +101,7 @@ export const deleteIndex = operation({
   query: definitionFields,
   shardBy: byPrefix,
   answer: writtenKind("1 if the index existed, otherwise 0.", v.object({ deleted: natural })),
-  run: ({ store }, definition, call) => store.indexes.drop(definition, call.once),
+  run: ({ indexes }, definition, call) => indexes.drop(definition, call.once),
   async overShards(shards, _, call) {
     const done = await writeOnEachShard(shards, call, hasDeleted);
     if (!done.ok) return onSomeShards(done);
@@ -125,9 +125,9 @@ export const listIndexes = operation({
   },
   shardBy: byPrefix,
   answer: recentKind("The indexes whose whole prefix the token may read.", indexesSchema),
-  async run({ store }, asked) {
+  async run({ indexes }, asked) {
     const options = readOptionsIn(asked);
-    const found = await store.indexes.list(asked.prefix ?? "", options);
+    const found = await indexes.list(asked.prefix ?? "", options);
     return found.ok ? recentAnswer({ indexes: found.indexes }, found, options) : found;
   },
   async overShards(shards, asked, call) {
@@ -155,7 +155,7 @@ export const findRows = operation({
   isData: true,
   mayStream: true,
   shardBy: byPrefix,
-  async run({ store }, query, call) {
+  async run({ indexes }, query, call) {
     const wrong = queryProblem(query, (name) => `\`${name}\``);
     if (wrong !== null) return badRequest(wrong.problem.join("; "), wrong.at);
     const advised = <Found extends { readonly ok: true }>(
@@ -165,8 +165,8 @@ export const findRows = operation({
         ? found
         : { ...found, detail: `${found.detail}; ${creationAdvice(query, call.node.keyspace)}` };
     const source: RowSource = {
-      list: (options) => store.indexes.rows(query, options).then(advised),
-      count: (options) => store.indexes.count(query, options).then(advised),
+      list: (options) => indexes.rows(query, options).then(advised),
+      count: (options) => indexes.count(query, options).then(advised),
     };
     return rowsAnswer(source, query, call);
   },

@@ -1,4 +1,4 @@
-/** The part of the store's contract about indexes of values (`server/domains/indexes/state/indexed-values.ts`). */
+/** The port of the indexes of values (`server/domains/indexes/state/indexed-values.ts`). */
 
 import * as v from "valibot";
 import type { Index } from "../../../raft/entry.ts";

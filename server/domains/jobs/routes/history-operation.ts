@@ -44,7 +44,7 @@ export const keepJobHistory = operation({
   async run({ store }, { prefix = "" }, { node }) {
     const allowed = await store.list({ prefix, limit: 1, keysOnly: true, earlyEnd: "anywhere" });
     if (!allowed.ok) return notApplied(allowed);
-    const { replica } = node.jobs;
+    const { replica } = node;
     const found = await replica.list({
       prefix: "\0",
       start: jobHistoryKey,

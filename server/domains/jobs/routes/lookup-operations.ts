@@ -49,7 +49,7 @@ export const getJob = operation({
     const found = await awaitJobEnd(access, await findNewestJob(access, id), waiting);
     if (!found.ok) return found;
     if (found.job === null) return { ok: true, job: null };
-    const job = infoOf(found.job, id, clocksOf(call.node.jobs));
+    const job = infoOf(found.job, id, clocksOf(call.node));
     const holdsUp = await heldUpBy(access, found.job);
     if (typeof holdsUp !== "number") return holdsUp;
     const parent = await parentOf(access, found.job);

@@ -11,6 +11,7 @@ import { documented, namedObject, optionalField } from "../../../store/field.ts"
 import { ofQueue } from "../store/fields.ts";
 import { Interruption } from "../store/interruption.ts";
 import { accessTo, type QueueAccess } from "../store/queue-access.ts";
+import { QueueListeners } from "../state/queue-news.ts";
 
 type Lost = Result<{ readonly lost: string[]; readonly revision: number }>;
 
@@ -30,9 +31,9 @@ async function awaitLost(
   const { store, node, queue } = access;
   const left = new Interruption(gone);
   const stops = tokens.map((token) =>
-    node.replica.queueListeners?.onLeaving(queue, partsOfToken(token)?.id ?? "", () =>
-      left.interrupt(),
-    ),
+    node.replica.listeners
+      ?.of(QueueListeners)
+      .onLeaving(queue, partsOfToken(token)?.id ?? "", () => left.interrupt()),
   );
   try {
     const first = await readLost(access, tokens);

@@ -135,7 +135,7 @@ export const deleteQueue = operation({
       const place = { prefix, after: after !== prefix && after?.startsWith(prefix) ? after : null };
       const page = await store.list({ ...place, ...listing, earlyEnd: "anywhere", limit });
       if (!page.ok) return notApplied(page);
-      const values = await tokensByValueKey(node.jobs.replica, prefix, page.rows);
+      const values = await tokensByValueKey(node.replica, prefix, page.rows);
       if ("ok" in values) return notApplied(values);
       for (const [key, token] of values) if (token.startsWith(scheduleLane)) ofSchedules.add(key);
       keys.push(...page.rows.flatMap((row) => keysOf(row, (key) => values.has(key))));

@@ -230,7 +230,7 @@ export const signalJob = operation({
     // Without a job, the request is still written, because its idempotency key may have a result.
     const token = jobToken(0, isAmbiguous ? hashedId("no job") : (own ?? idInKeys(id)));
     const storedMs = clocksOf(access.node).wallMs;
-    const at = access.node.replica.hasNewSteps ? nextPlace : 0;
+    const at = access.node.replica.hasFeature("release-3") ? nextPlace : 0;
     const line = lineOf({ kind: "signal", name, at, storedMs, value });
     const signal = transactionOf([], { op: "appendStep", queue, token, isSignal: true, line });
     const done = await access.store.transact(signal, call.once);

@@ -45,7 +45,7 @@ export function newStepProblem(
   { replica }: JobSurroundings,
   prefix = "",
 ): Failure | null {
-  const at = replica.hasNewSteps ? -1 : then.findIndex(isNewStep);
+  const at = replica.hasFeature("release-3") ? -1 : then.findIndex(isNewStep);
   if (at < 0) return null;
   const field = `${prefix}then[${at}].kind`;
   const detail = `\`${field}\` needs the feature release-3; upgrade all nodes, and end the hold`;

@@ -27,6 +27,7 @@ import { jobStateIn, keptMsOf } from "../state/job-state.ts";
 import { pendingMsIn } from "../../../../client/wire/pending-result.ts";
 import type { QueueAccess } from "./queue-access.ts";
 import { local } from "./queue-lanes.ts";
+import { QueueListeners } from "../state/queue-news.ts";
 
 /** The rows of a job at one revision. */
 export type StoredJob =
@@ -180,7 +181,9 @@ export async function awaitJobEnd(
   const { store, node, queue } = access;
   const id = key.slice(jobValueKey(queue, "").length, isQueued ? undefined : -".result".length);
   const left = new Interruption(gone);
-  const stop = node.replica.queueListeners?.onLeaving(queue, id, () => left.interrupt());
+  const stop = node.replica.listeners
+    ?.of(QueueListeners)
+    .onLeaving(queue, id, () => left.interrupt());
   try {
     // The job may have left since it was found.
     const value = isQueued ? await store.get(key, local) : null;

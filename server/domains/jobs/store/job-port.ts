@@ -97,6 +97,13 @@ export interface Taking {
   readonly gone: AbortSignal;
 }
 
+declare module "../../../store/command-store.ts" {
+  interface CommandStore {
+    /** Waits as long as `asked` says. Resolves to null if no job is due by then. */
+    takeJob(queue: string, asked: Taking): Promise<Result<{ readonly job: TakenJob | null }>>;
+  }
+}
+
 export type JobWrite = Pick<WriteOptions, "idempotencyKey" | "fingerprint" | "isOnlyRetry">;
 
 /** `token` is null if the job has failed for good. */

@@ -56,6 +56,7 @@ import { JobExchange, type AskedJobs, type Exchanged } from "./job-exchange.ts";
 import { finishOf, hasToken, tokenInResults, withdrawalOf } from "./job-moves.ts";
 import { JobSearch, type Waiting } from "./job-search.ts";
 import { addOccurrence } from "./schedules.ts";
+import { waitingTakesOn } from "./waiting-takes.ts";
 
 /** The time for which no worker gets a job that was withheld from an older worker. */
 const withheldMs = 2_000;
@@ -76,10 +77,10 @@ const waitsInGroup: Failure = {
 /** The queues of a node for each view of the store. Each token has its own view. */
 const ofNodes = new WeakMap<JobSurroundings, WeakMap<Store, JobQueues>>();
 
-export function jobsOf({ port: { store }, node: { jobs } }: Reach): JobQueues {
-  const known = ofNodes.get(jobs) ?? new WeakMap<Store, JobQueues>();
-  ofNodes.set(jobs, known);
-  const queues = known.get(store) ?? new JobQueues(store, jobs);
+export function jobsOf({ port: { store }, node }: Reach): JobQueues {
+  const known = ofNodes.get(node) ?? new WeakMap<Store, JobQueues>();
+  ofNodes.set(node, known);
+  const queues = known.get(store) ?? new JobQueues(store, node);
   known.set(store, queues);
   return queues;
 }
@@ -165,7 +166,7 @@ export class JobQueues {
     once: JobWrite,
   ): Promise<Exchanged & { readonly waited?: boolean | undefined }> {
     const { queue, gone } = asked;
-    const waiting = this.#node.replica.waitingTakes.add(queue, waitMs);
+    const waiting = waitingTakesOn(this.#node.replica).add(queue, waitMs);
     let waited = false;
     const onNone = (): void => void (waited = true);
     // The search notices the jobs of other nodes, delays, open gates and the end of a token.

@@ -13,6 +13,6 @@ export interface QueueAccess {
 }
 
 export function accessTo(queue: string, { port, node }: Reach): QueueAccess {
-  noteQueue(node.jobs.replica, queue);
-  return { store: port.store, node: node.jobs, queue };
+  noteQueue(node.replica, queue);
+  return { store: port.store, node, queue };
 }

@@ -2,6 +2,7 @@
 
 import type { JobClocks } from "../state/job-rows.ts";
 import type { JobReplica } from "./job-surroundings.ts";
+import { QueueListeners } from "../state/queue-news.ts";
 
 export class QueueBell {
   /** The earliest jobs that were placed since `reset`, on each clock. */
@@ -17,12 +18,14 @@ export class QueueBell {
   reset(replica: JobReplica, queue: string): void {
     [this.#logMs, this.#wallMs, this.hasMoved] = [Infinity, Infinity, false];
     this.#stop?.();
-    this.#stop = replica.queueListeners?.onNews(queue, ({ logMs, wallMs, hasMoved }) => {
-      this.#logMs = Math.min(this.#logMs, logMs);
-      this.#wallMs = Math.min(this.#wallMs, wallMs);
-      this.hasMoved ||= hasMoved;
-      this.onNews?.();
-    });
+    this.#stop = replica.listeners
+      ?.of(QueueListeners)
+      .onNews(queue, ({ logMs, wallMs, hasMoved }) => {
+        this.#logMs = Math.min(this.#logMs, logMs);
+        this.#wallMs = Math.min(this.#wallMs, wallMs);
+        this.hasMoved ||= hasMoved;
+        this.onNews?.();
+      });
   }
 
   /** The log time from which the earliest of these jobs is due. */

@@ -12,7 +12,7 @@
 import { within } from "../../../base/delay.ts";
 import type { Clock, Timer } from "../../../ports.ts";
 import { duePrefix, failedQueue } from "../state/job-rows.ts";
-import type { JobEndTally } from "../state/job-ends.ts";
+import { JobEndTally } from "../state/job-ends.ts";
 import type { JobReplica } from "./job-surroundings.ts";
 import type { Store } from "../../../store/store.ts";
 import { shardKeyOf } from "../../../../client/wire/shard-key.ts";
@@ -25,8 +25,7 @@ export interface MonitoredReplica {
   readonly keyspace: string;
   /** Missing or 0 if the keyspace has no shards. */
   readonly shardDepth?: number | undefined;
-  readonly store: JobReplica &
-    Pick<Store, "count"> & { readonly jobEnds?: JobEndTally | undefined };
+  readonly store: JobReplica & Pick<Store, "count">;
 }
 
 export interface QueueMonitorOptions {
@@ -146,7 +145,7 @@ export class QueueMonitor {
   #countEnded(queues: readonly QueueFigures[]): EndedFigures[] {
     const nowMs = this.#scrapedMs;
     for (const { keyspace, store } of this.#options.replicas()) {
-      for (const [queue, counts] of store.jobEnds?.drain() ?? [])
+      for (const [queue, counts] of store.listeners?.of(JobEndTally).drain() ?? [])
         this.#ended.add({ keyspace, queue, ...counts }, nowMs);
     }
     // A counter begins at zero, so that its first increase is seen.

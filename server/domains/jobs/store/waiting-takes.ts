@@ -11,14 +11,37 @@ import type {
   TransactionCommand,
   TransactionOperation,
 } from "../../../state/commands/transaction.ts";
-import type { WaitingTake } from "./job-surroundings.ts";
+import type {
+  LocalReplica,
+  ReplicaAccess,
+  WriteObserver,
+} from "../../../api/access/replica-access.ts";
+
+/** A take that waits in a node for a job. */
+export interface WaitingTake {
+  /** Resolves to whether a job is on its way. */
+  readonly ended: Promise<boolean>;
+  /** Aborts after the end, once the replica has sent its entries. An abort is slow, and then overlaps with their sync. */
+  readonly signal: AbortSignal;
+  /** Further calls do nothing. */
+  readonly end: (hasJob: boolean) => void;
+}
+
+/** The takes that wait on a replica. */
+export const waitingTakesOn = (replica: LocalReplica): WaitingTakes => replica.part(observedTakes);
+
+function observedTakes({ clock, limits, observe }: ReplicaAccess): WaitingTakes {
+  const takes = new WaitingTakes(clock, limits.heldTakesMax);
+  observe(takes);
+  return takes;
+}
 
 interface Timers {
   after(ms: number, run: () => void): { cancel(): void };
   soon(run: () => void): void;
 }
 
-export class WaitingTakes {
+export class WaitingTakes implements WriteObserver {
   readonly #clock: Timers;
   readonly #countMax: number;
   /** The takes of each queue, the oldest first. No set is empty. */
@@ -55,8 +78,7 @@ export class WaitingTakes {
     return take;
   }
 
-  /** Call it when the transaction has its place among the writes of this node. */
-  follow({ then }: TransactionCommand): void {
+  proposed({ then }: TransactionCommand): void {
     if (this.#count === 0) return;
     for (const operation of then) {
       const queue = queueOfDueJob(operation);
@@ -65,7 +87,7 @@ export class WaitingTakes {
     }
   }
 
-  endAll(): void {
+  leadershipChanged(): void {
     for (const takes of this.#queues.values()) for (const take of takes) take.end(false);
   }
 }

@@ -8,6 +8,8 @@ import { jsonOfBody } from "../../../api/operations/input.ts";
 import { badRequest } from "../../../store/failure.ts";
 import { documented, withTraits } from "../../../store/field.ts";
 import { decodedPath, pathOf } from "../../../store/format/key-path.ts";
+import { hasCode, hasText } from "../../../api/http/problem.ts";
+import type { OperationAnswer } from "../../../api/operations/operation.ts";
 
 const idBytesMax = 512;
 
@@ -28,12 +30,19 @@ const notAnArray = badRequest(
 /** Only the size of the body limits the number of values. */
 const anyArguments = { parse: parseJson, valuesMax: Infinity };
 
+/** Whether a node has not run a call, because its code lacks the method, or rejects the arguments or the state. */
+function lacksMethod(answer: OperationAnswer): boolean {
+  if (answer.status === 400) return hasText(answer, '"field":"args[');
+  return answer.status === 404 && hasCode(answer, "not_found");
+}
+
 export const callObject = operation({
   id: "call",
   summary: "Calls a method of a replicated object",
   description: "Only nodes inside a service have the methods.",
   route: "POST /v1/objects/{kind}/{id}/{method}",
   rightKind: "write",
+  hosted: { lacksCode: lacksMethod },
   patterns: ["/v1/objects/*"],
   path: {
     kind: documented(v.string(), "Such as `counter`."),

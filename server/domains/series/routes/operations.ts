@@ -87,10 +87,10 @@ export const addToSeries = operation({
     413: `There are more than ${seriesValuesMax} values.`,
     415: "The body is neither `application/json` nor `text/plain`.",
   },
-  async run({ store }, _, { head, body, once }) {
+  async run({ series }, _, { head, body, once }) {
     const values = valuesIn(head, body);
     if (!values.ok) return values;
-    const done = await store.series.add(values.value, once);
+    const done = await series.add(values.value, once);
     if (done.ok) return done;
     const isTimeOfLine = hasLines(head) && done.field?.endsWith(".time") === true;
     return isTimeOfLine ? { ...done, detail: `${done.detail}; ${lineOrder}` } : done;
@@ -165,11 +165,11 @@ export const readSeries = operation({
     "The series, or their names.",
     v.union([foundSeriesSchema, seriesNamesSchema]),
   ),
-  async run({ store }, asked) {
+  async run({ series }, asked) {
     if (asked.name.length > 0 && asked.prefix !== undefined) {
       return badRequest("`name` and `prefix` are both given; give one of them", "prefix");
     }
-    return asked.names ? readNames(store.series, asked) : readBuckets(store.series, asked);
+    return asked.names ? readNames(series, asked) : readBuckets(series, asked);
   },
 });
 
@@ -226,9 +226,9 @@ export const deleteSeries = operation({
     "The series were deleted.",
     v.object({ deleted: natural, revision: natural }),
   ),
-  run: async ({ store }, values) =>
+  run: async ({ series }, values) =>
     unclear(values) ??
-    store.series.remove(
+    series.remove(
       values.name === undefined ? { prefix: values.prefix ?? "" } : { name: values.name },
     ),
 });
@@ -242,9 +242,9 @@ export const showSeriesLevels = operation({
   query: recencyFields,
   shardBy: () => "all",
   answer: recentKind("The levels.", seriesLevelsSchema),
-  async run({ store }, asked) {
+  async run({ series }, asked) {
     const options = readOptionsIn(asked);
-    const found = await store.series.levels(options);
+    const found = await series.levels(options);
     return found.ok ? recentAnswer(levelsJson(found.levels), found, options) : found;
   },
 });
@@ -263,5 +263,5 @@ export const lengthenSeries = operation({
   shardBy: () => "all",
   ignoresKey: true,
   answer: writtenKind("The levels are lengthened.", v.object({ revision: natural })),
-  run: ({ store }, { levels }) => store.series.lengthen(levels),
+  run: ({ series }, { levels }) => series.lengthen(levels),
 });

@@ -1,5 +1,5 @@
 /**
- * The part of the store's contract about series: values with a time, which are summed up in buckets.
+ * The port of series: values with a time, which are summed up in buckets.
  *
  * A time is a number of milliseconds since 1970 or, if it is 0 or negative, relative to the clock of the node
  * that answers: 0 is now, and -60_000 is a minute ago.

@@ -137,7 +137,7 @@ function begin(node: TestStore, { store, deno }: Awaited<ReturnType<typeof portO
   const waiting = [
     deno.write("d", { ...database, mutations: [mutation] }),
     deno.read("d", [{ start: Uint8Array.of(1), end: Uint8Array.of(2), limit: 1, reverse: false }]),
-    deno.watch("d", [Uint8Array.of(1)], new AbortController().signal),
+    deno.watch("d", [Uint8Array.of(1)], new AbortController()),
   ];
   node.failure = null;
   const { promise, resolve: arrive } = Promise.withResolvers<void>();
@@ -204,12 +204,12 @@ test("a very old value is not added to a series after the end of the token", asy
   const { id, text } = await token({ write: [""] });
   const [hourMs, dayMs] = [3_600_000, 86_400_000];
   store.timeMs = 1_000 * dayMs;
-  assert.ok((await store.series.lengthen([{ stepMs: hourMs, keptMs: 900 * dayMs }])).ok);
+  assert.ok((await store.ports.series.lengthen([{ stepMs: hourMs, keptMs: 900 * dayMs }])).ok);
   const port = await portOf(gate, text);
   const bucket = { count: 1, min: 1, max: 1, sum: 1, squares: 1 };
   const value = { name: "s", timeMs: 150 * dayMs, isCount: false, bucket };
   // The node first reads how long values are kept.
-  const added = port.store.series.add([value]);
+  const added = port.series.add([value]);
   await store.tokens.revoke(id);
   const answer = await added;
   assert.is(answer.ok ? "ok" : answer.code, "unauthorized");

@@ -19,10 +19,12 @@ export const fastClock: Clock = {
 /** Every response ends soon, also that of a watch. */
 export function fastClient() {
   const store = new TestStore({ timers: fastClock });
-  const [watch, watchKeys] = [store.watch.bind(store), store.watchKeys.bind(store)];
+  const [watch, watchKeys] = [store.watch.bind(store), store.access.watchKeys];
   store.watch = (options) => watch({ forMs: 1, ...options });
-  store.watchKeys = (keys) => watchKeys(keys, AbortSignal.abort());
-  return client({ jobs: fastJobs(store) }, store);
+  Object.assign(store.access, {
+    watchKeys: (keys: readonly string[]) => watchKeys(keys, AbortSignal.abort()),
+  });
+  return client(fastJobs(store), store);
 }
 
 export function fastJobs(store: TestStore): JobSurroundings {

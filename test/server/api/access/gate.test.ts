@@ -7,10 +7,7 @@ import { notValid } from "../../../../server/api/access/refusals.ts";
 import { Gate } from "../../../../server/api/access/gate.ts";
 import { TokenTable } from "../../../../server/api/access/token-table.ts";
 import { badRequest, staleFailure } from "../../../../server/store/failure.ts";
-import {
-  noObjects,
-  type ObjectPort,
-} from "../../../../server/domains/objects/store/object-port.ts";
+import type { ObjectPort } from "../../../../server/domains/objects/store/object-port.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
 import { asJson, client, type Answered } from "../../asker.ts";
 import { gateOf } from "../../raw-http.ts";
@@ -405,12 +402,11 @@ test("a new member that still copies the state shows nothing of it without a tok
     const gate = new Gate({
       ...{ table, clock: systemClock, mayRefresh: () => hasLeader },
       open: {
+        ...store.ports,
         store,
-        objects: noObjects,
         operations: {} as never,
         lists: {} as never,
         keyspaces: {} as never,
-        deno: {} as never,
       },
       storeOf: (known) => store.ownedBy(known, notValid),
       refresh: async () => {

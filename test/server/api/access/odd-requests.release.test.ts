@@ -90,7 +90,7 @@ async function serve() {
   const bugs: unknown[] = [];
   const http = {
     gate: gateOf(store),
-    jobs: fastJobs(store),
+    ...fastJobs(store),
     onBug: (error: unknown) => void bugs.push(error),
   };
   const listener = await listen(listenOptions(store, { http }));

@@ -36,7 +36,7 @@ async function scene(rights: Rights) {
   const store = new TestStore({ timers: fastClock });
   store.timeMs = systemClock.wallMs();
   const app = appOf(store, {
-    jobs: fastJobs(store),
+    ...fastJobs(store),
     onBug: (error) => assert.unreachable(String(error)),
   });
   const value = new TextEncoder().encode(hidden);
@@ -48,7 +48,7 @@ async function scene(rights: Rights) {
   await store.put("app/k", new Uint8Array([1]));
   for (const name of [`${outside}/k`, `${outside}/${hidden}`]) {
     await store.put(name, value);
-    await store.indexes.create({ prefix: name, fields: [hidden], flat: false });
+    await store.ports.indexes.create({ prefix: name, fields: [hidden], flat: false });
     const made = [
       await open("POST", `/v1/jobs/${encoded(name)}`, { value: hidden }),
       await open("POST", `/v1/elections/${name}`, { ttl: "1h", value: hidden }),
@@ -62,7 +62,7 @@ async function scene(rights: Rights) {
   }
   await store.put(`${outside}/json`, new TextEncoder().encode(JSON.stringify({ a: 1, hidden })));
   for (const prefix of ["", "app/", `${outside}/`])
-    await store.indexes.create({ prefix, fields: ["a"], flat: false });
+    await store.ports.indexes.create({ prefix, fields: ["a"], flat: false });
   const admin = await store.tokens.create({ name: hidden, rights: { admin: true } });
   const token = await store.tokens.create({ name: "shop", rights });
   if (!admin.ok || !token.ok) throw new Error("the store makes tokens");

@@ -11,7 +11,6 @@ import { Gate } from "../../../../server/api/access/gate.ts";
 import { notValid } from "../../../../server/api/access/refusals.ts";
 import { must } from "../../../../server/base/assert.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
-import { DenoDatabases } from "../../../../server/domains/deno/store/databases.ts";
 import { JobQueues } from "../../../../server/domains/jobs/store/job-queues.ts";
 import { ReplicaStore } from "../../../../server/app/replica-store.ts";
 import { watchesOf } from "../../../../server/replica/requests/watching.ts";
@@ -23,6 +22,7 @@ import type { Clock } from "../../../../server/ports.ts";
 import type { Failure } from "../../../../server/store/failure.ts";
 import { Random } from "../../../raft/random.ts";
 import { SimulatedNodes } from "../../nodes-scene.ts";
+import { waitingTakesOn } from "../../../../server/domains/jobs/store/waiting-takes.ts";
 
 const stepMs = 20;
 const stepsOfRun = 700;
@@ -91,9 +91,9 @@ class World {
     const gate = new Gate({
       table: tokens,
       open: {
+        ...store.ports,
         ...{ store, operations, objects: operations, lists: {} as never },
         keyspaces: {} as never,
-        deno: new DenoDatabases(store, clock),
       },
       storeOf: (token) => store.ownedBy(token, notValid),
       refresh: () => store.refresh(),
@@ -272,12 +272,12 @@ for (const [event, expected] of [
     // The route allows a shorter time, which would end the wait too.
     const held = new JobQueues(admitted.port.store, node).takeWaiting(asked, 60_000, {});
     await settled(Promise.resolve());
-    assert.is(store.waitingTakes.count, 1);
+    assert.is(waitingTakesOn(store).count, 1);
     if (event === "its client disconnects") client.abort();
     else if (event === "its token is revoked") void store.tokens.revoke(id);
     else void store.transferLeadership(nodeId((leader % 3) + 1));
     await settled(Promise.resolve());
-    assert.is(store.waitingTakes.count, 0);
+    assert.is(waitingTakesOn(store).count, 0);
     const answer = await held;
     assert.is(answer.ok ? answer.jobs.length : answer.code, expected);
   });

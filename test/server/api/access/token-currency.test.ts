@@ -2,8 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { TokenCurrency } from "../../../../server/api/access/token-currency.ts";
-import { doubtAt } from "../../../../server/app/owned-store.ts";
+import { TokenCurrency, doubtAt } from "../../../../server/api/access/token-currency.ts";
 import { hasNewerTokens } from "../../../../server/replica/members/node-report.ts";
 import { encodeJson } from "../../../../server/protocol/peer-json.ts";
 import { staleFailure } from "../../../../server/store/failure.ts";

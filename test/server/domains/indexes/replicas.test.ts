@@ -56,7 +56,7 @@ async function cluster(keyCount: number) {
   };
   const laterState = async () => {
     nodes.time.run(10_000);
-    const { state, paused } = await done(store.indexes.status(definition));
+    const { state, paused } = await done(store.ports.indexes.status(definition));
     return paused ?? state;
   };
   await untilSettled(
@@ -70,13 +70,13 @@ test("a build that exceeds the quota says that it is paused, and a drop frees it
   const { nodes, store, done, codeOf, laterState, info } = await cluster(1_000);
   nodes.time.run(10_000);
   nodes.quotaBytes = info.dataBytes + 200_000;
-  await done(store.indexes.create(definition));
+  await done(store.ports.indexes.create(definition));
   assert.is(await laterState(), "quota");
   assert.is(await codeOf(store.put("new", value)), "no_space");
-  assert.is(await codeOf(store.indexes.create({ ...definition, flat: true })), "no_space");
-  await done(store.indexes.drop(definition));
+  assert.is(await codeOf(store.ports.indexes.create({ ...definition, flat: true })), "no_space");
+  await done(store.ports.indexes.drop(definition));
   nodes.time.run(10_000);
-  assert.equal((await done(store.indexes.list("", {}))).indexes, []);
+  assert.equal((await done(store.ports.indexes.list("", {}))).indexes, []);
   await done(store.put("new", value));
 });
 
@@ -87,7 +87,7 @@ test("above the quota, strict indexes allow the writes that free space, and thei
     const tags = Array.from({ length: count }, (_, nth) => `${at} ${nth}`);
     return Buffer.from(JSON.stringify({ tags, padding }));
   };
-  await done(store.indexes.create(byTag));
+  await done(store.ports.indexes.create(byTag));
   nodes.time.run(1_000);
   await done(store.put("padded", tagged(-1, 1, "p".repeat(1_000))));
   await untilSettled(
@@ -102,7 +102,7 @@ test("above the quota, strict indexes allow the writes that free space, and thei
   assert.is(await codeOf(store.put("padded", tagged(-1, 64))), "no_space");
   await done(store.deleteRange({ start: "1001", end: "2" }));
   nodes.time.run(10_000);
-  assert.is((await done(store.indexes.status(byTag))).entries, 64);
+  assert.is((await done(store.ports.indexes.status(byTag))).entries, 64);
   await done(store.put("padded", tagged(-1, 64)));
 });
 
@@ -119,16 +119,16 @@ test("a follower reports a shortage of disks only if the majority has it", async
 
 test("a count continues after a part, and a listing after a page with only deleted keys", async () => {
   const { store, done, laterState } = await cluster(80);
-  await done(store.indexes.create(definition));
+  await done(store.ports.indexes.create(definition));
   assert.is(await laterState(), "ready");
-  const first = await done(store.indexes.count(all, { isPartial: true }));
+  const first = await done(store.ports.indexes.count(all, { isPartial: true }));
   const from = must(first.next, "the count has ended early");
-  assert.is(first.count + (await done(store.indexes.count(all, { from }))).count, 80);
+  assert.is(first.count + (await done(store.ports.indexes.count(all, { from }))).count, 80);
 
   await done(store.deleteRange({ end: "1079" }));
-  const empty = await done(store.indexes.rows(all, { earlyEnd: "anywhere" }));
+  const empty = await done(store.ports.indexes.rows(all, { earlyEnd: "anywhere" }));
   assert.equal([empty.rows, empty.more], [[], true]);
-  const { rows } = await done(store.indexes.rows(all, { after: empty.last }));
+  const { rows } = await done(store.ports.indexes.rows(all, { after: empty.last }));
   assert.equal(
     rows.map(({ key }) => key),
     ["1079"],
@@ -137,11 +137,11 @@ test("a count continues after a part, and a listing after a page with only delet
 
 test("a listing that may not be empty also ends early among deleted keys", async () => {
   const { store, done, laterState } = await cluster(80);
-  await done(store.indexes.create(definition));
+  await done(store.ports.indexes.create(definition));
   assert.is(await laterState(), "ready");
   await done(store.deleteRange({ start: "1001", end: "1079" }));
-  const first = await done(store.indexes.rows(all, {}));
-  const second = await done(store.indexes.rows(all, { after: first.last }));
+  const first = await done(store.ports.indexes.rows(all, {}));
+  const second = await done(store.ports.indexes.rows(all, { after: first.last }));
   const keys = [first, second].map(({ rows }) => rows.map(({ key }) => key));
   assert.equal(keys, [["1000"], ["1079"]]);
 });

@@ -17,7 +17,7 @@ async function scene() {
   const { ask, store } = client();
   for (const [score, team] of ["red", "red", "red", "red", "blue"].entries())
     await store.put(`user/${9 - score}`, Buffer.from(JSON.stringify({ team, score })));
-  await store.indexes.create(definition);
+  await store.ports.indexes.create(definition);
   const find = (query = "", init?: RequestInit) =>
     ask("GET", `/v1/indexes/rows?${named}&${query}`, init);
   const holding = async (rights: Rights): Promise<RequestInit> => {
@@ -159,8 +159,8 @@ test("a query fails if its index is dropped during it, even if a new one is read
       const read = Reflect.get(RangeReads.prototype, method) as (options: object) => unknown;
       Reflect.set(RangeReads.prototype, method, async function (this: RangeReads, options: object) {
         Reflect.set(RangeReads.prototype, method, read);
-        await store.indexes.drop(definition);
-        if (isCreatedAgain) await store.indexes.create(definition);
+        await store.ports.indexes.drop(definition);
+        if (isCreatedAgain) await store.ports.indexes.create(definition);
         return read.call(this, options);
       });
       assert.is(
@@ -225,7 +225,7 @@ test("a token that may not read the whole prefix cannot tell whether an index ex
       return all.map(({ text }) => text);
     };
     const before = await seen();
-    await store.indexes.drop(definition);
+    await store.ports.indexes.drop(definition);
     assert.equal(await seen(), before);
   }
 });

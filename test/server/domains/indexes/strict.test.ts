@@ -2,13 +2,12 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { objectsOf } from "../../../../server/api/access/key-scope.ts";
-import { KnownToken } from "../../../../server/api/access/token-table.ts";
 import type { AskedCall } from "../../../../server/domains/objects/store/object-port.ts";
 import type { Duplicate } from "../../../../server/store/failure.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
 import { client, type Answered } from "../../asker.ts";
 import { TestStore } from "../../test-store.ts";
+import { portsFor } from "../../../../server/api/access/domain-ports.ts";
 
 const byEmail = "prefix=user/&fields=email&unique=true";
 const byTag = "prefix=user/&fields=tags[],n";
@@ -181,18 +180,11 @@ test("the call of an object shows only the keys that its token may read", async 
   };
   const failure = { ok: false, code: "duplicate", detail: "user/7", duplicate } as const;
   const shownTo = async (prefix: string) => {
-    const stored = {
-      name: "app",
-      hash: Buffer.alloc(32),
-      rights: { write: [prefix] },
-      madeMs: 0,
-      expiresMs: 1,
-    };
-    const objects = objectsOf(
-      { call: async () => failure },
-      new KnownToken("1", 1, stored),
-      "default",
-    );
+    const { objects } = portsFor({ objects: { call: async () => failure } } as never, {
+      ended: new AbortController().signal,
+      failure,
+      token: { name: "app", rights: { write: [prefix] } },
+    });
     return JSON.stringify(await objects.call({} as AskedCall)).match(/user\/\w+/g);
   };
   assert.equal(await shownTo("user/"), ["user/7", "user/7", "user/secret"]);

@@ -14,6 +14,7 @@ import {
 import { dueKey, jobToken } from "../../../../server/domains/jobs/state/job-rows.ts";
 import { TestTime } from "../../../test-time.ts";
 import { JobScene } from "./job-scene.ts";
+import { JobEndTally } from "../../../../server/domains/jobs/state/job-ends.ts";
 
 class Monitored extends JobScene {
   readonly time = new TestTime();
@@ -221,7 +222,7 @@ test("the counters of many queues have a limited number of series", async () => 
   const scene = new Monitored();
   for (const survey of [1, 2]) {
     for (let at = 0; at < 150; at++)
-      scene.store.jobEnds?.hear({ queue: `${survey}-${at}`, end: "finished" });
+      scene.store.listeners?.of(JobEndTally).hear({ queue: `${survey}-${at}`, end: "finished" });
     const { ended } = await scene.monitor.scrape();
     const total = ended.reduce((sum, { finished }) => sum + finished, 0);
     assert.equal([ended.length, total], [namedQueuesMax + 1, survey * 150]);

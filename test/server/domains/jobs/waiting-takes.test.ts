@@ -4,6 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultLimits } from "../../../../server/limits.ts";
 import { JobScene, type JobJson } from "./job-scene.ts";
+import { waitingTakesOn } from "../../../../server/domains/jobs/store/waiting-takes.ts";
 
 const valuesOf = (json: JobJson) => (json["jobs"] as JobJson[]).map((job) => job["value"]);
 const numbers = (length: number) => Array.from({ length }, (_, at) => String(at));
@@ -61,7 +62,7 @@ test("without a job, the request ends after its time and writes nothing", async 
   const held = await hold(scene, { "idempotency-key": "k" });
   assert.is(await gotOf(scene, held, 200), null);
   assert.equal(await gotOf(scene, held, 50), []);
-  assert.equal([scene.store.writes, scene.store.waitingTakes.count], [0, 0]);
+  assert.equal([scene.store.writes, waitingTakesOn(scene.store).count], [0, 0]);
 });
 
 test("a retry that waits gets the job of its first try", async () => {
@@ -106,7 +107,7 @@ for (const [gate, body] of [
 test("beyond the limit, a request is not held, and writes only if a job is due", async () => {
   const scene = new JobScene();
   for (let count = 0; count < defaultLimits.heldTakesMax; count++)
-    scene.store.waitingTakes.add("other", 250);
+    waitingTakesOn(scene.store).add("other", 250);
   assert.equal([await gotOf(scene, await hold(scene)), scene.store.writes], [[], 0]);
   await scene.add("mail", "one");
   assert.equal(await gotOf(scene, await hold(scene)), ["one"]);

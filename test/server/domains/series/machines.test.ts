@@ -74,11 +74,11 @@ test("all nodes take values, and agree", async () => {
   nodes.awaitLeader();
   nodes.time.run(2_000);
   for (const id of nodes.ids) {
-    const added = await untilSettled(nodes, storeOf(nodes, id).series.add(one));
+    const added = await untilSettled(nodes, storeOf(nodes, id).ports.series.add(one));
     assert.ok(added.ok, "leaders and followers take values");
   }
   for (const id of nodes.ids) {
-    const found = await untilSettled(nodes, storeOf(nodes, id).series.read({ names: ["a"] }));
+    const found = await untilSettled(nodes, storeOf(nodes, id).ports.series.read({ names: ["a"] }));
     const points = found.ok ? found.series[0]?.[1] : null;
     assert.is(
       points?.reduce((sum, each) => sum + each.sum, 0),
@@ -86,11 +86,11 @@ test("all nodes take values, and agree", async () => {
     );
   }
 
-  const { series } = storeOf(nodes, nodeId(2));
+  const { series } = storeOf(nodes, nodeId(2)).ports;
   const longer = [{ stepMs: 10_000, keptMs: 7 * 86_400_000 }];
   assert.ok((await untilSettled(nodes, series.lengthen(longer))).ok);
   for (const id of nodes.ids) {
-    const shown = await untilSettled(nodes, storeOf(nodes, id).series.levels());
+    const shown = await untilSettled(nodes, storeOf(nodes, id).ports.series.levels());
     const days = shown.ok ? shown.levels.map(({ keptMs }) => keptMs / 86_400_000) : shown;
     assert.equal(days, [7, 30, 730]);
   }

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { PendingCalls } from "../../../../server/api/access/pending-calls.ts";
+import { PendingCalls } from "../../../../server/domains/objects/store/pending-calls.ts";
 import { barrierMs } from "../../../../server/replica/members/barriers.ts";
 import type { NodeId } from "../../../../server/raft/entry.ts";
 import type { ObjectAnswer } from "../../../../server/domains/objects/store/object-port.ts";

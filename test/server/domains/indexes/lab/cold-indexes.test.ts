@@ -27,7 +27,8 @@ test("a build, puts, a query, a sweep and a drop wait for their rows", () =>
     const putAll = (score: number) =>
       Promise.all(keys.map((key) => lab.kv.put(key, JSON.stringify({ score }))));
     await putAll(1);
-    const { indexes } = must(cluster.serverOf(lab.leader.id), "the leader runs").process.store;
+    const { indexes } = must(cluster.serverOf(lab.leader.id), "the leader runs").process.store
+      .ports;
     const cases = {
       build: async () => assert.ok((await indexes.create(definition)).ok),
       puts: () => putAll(2),

@@ -3,11 +3,7 @@
  * leader. So the answer to the revocation of a token waits for them, as it does for writes (`server/replica/members/barriers.ts`).
  */
 
-import type {
-  AskedCall,
-  ObjectAnswer,
-  ObjectPort,
-} from "../../domains/objects/store/object-port.ts";
+import type { AskedCall, ObjectAnswer, ObjectPort } from "./object-port.ts";
 
 export class PendingCalls implements ObjectPort {
   readonly #objects: ObjectPort;
