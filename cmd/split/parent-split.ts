@@ -16,22 +16,17 @@ import {
   type RequestRecord,
 } from "../../server/state/port/stored-requests.ts";
 import { isHidden } from "../../server/state/rows/hidden-rows.ts";
-import { rowOf, type NewRow, type RowReader, type Rows } from "../../server/state/rows/rows.ts";
-import { packedPageWith } from "../../server/domains/series/state/bucket-page.ts";
-import { unpackName } from "../../server/domains/series/state/packed.ts";
-import { SeriesMerge } from "../../server/domains/series/state/series-merge.ts";
-import {
-  childrenOfPart,
-  runsOfPart,
-  treeTopOf,
-  type TreePart,
-} from "../../server/domains/series/state/tree-rows.ts";
-import {
-  joinRuns,
-  nameOfRun,
-  valuesInRuns,
-} from "../../server/domains/series/state/value-blocks.ts";
+import { nameOfRow } from "../../server/state/rows/row-kinds.ts";
+import { rowOf, type NewRow, type Rows } from "../../server/state/rows/rows.ts";
 import { shownValue } from "../../server/store/failure.ts";
+import {
+  rowKindOf,
+  rowKinds,
+  toAll,
+  toOwner,
+  type Placed,
+  type Split,
+} from "../../server/store/row-transfer.ts";
 import { closeQuietly } from "../../storage/disk/closing-on-error.ts";
 import { logPreallocateBytes } from "../../storage/log/raft-log.ts";
 import { BackupBuilder } from "../../storage/snapshots/backup-builder.ts";
@@ -39,13 +34,22 @@ import type { BackupHead, BackupReader } from "../../storage/snapshots/backup-fi
 import { SqliteError, type SqliteDriver } from "../../storage/sqlite/port.ts";
 import { fileBytes } from "../../storage/tables/schema.ts";
 import type { ShardSize } from "../directory/restore-room.ts";
-import { movedTo, placesOfHidden, type Parent } from "./hidden-rules.ts";
-import { shardIn } from "./split-plan.ts";
+import { shardIn, type SplitPlan } from "./split-plan.ts";
+import { sumOf } from "./split-room.ts";
+import type { SplitSurvey } from "./split-survey.ts";
 
 export interface ChildFile extends ShardSize {
   readonly shard: number;
   readonly path: string;
   readonly revision: number;
+}
+
+interface Parent {
+  readonly plan: SplitPlan;
+  readonly source: BackupReader;
+  readonly survey: SplitSurvey;
+  /** The numbers of its children. */
+  readonly shards: readonly number[];
 }
 
 interface SplitOptions extends Pick<Parent, "plan" | "survey"> {
@@ -59,6 +63,13 @@ interface SplitOptions extends Pick<Parent, "plan" | "survey"> {
 /** The page cache of all children together. */
 const cacheKib = 32 << 10;
 const rowsPerSlice = 64;
+
+/**
+ * A revision, a lease or a lock token in a child. Clients take the shard from such a number. No child has a lower number than its
+ * parent, so tokens only grow.
+ */
+const movedTo = <T extends number>(shard: number, revision: T): T =>
+  (shard * revisionsOfShard + (revision % revisionsOfShard)) as T;
 
 /** `source` must be verified, because its rows get new checksums. */
 export async function splitParent(
@@ -84,14 +95,15 @@ export async function splitParent(
       }
       if (++stepCount % rowsPerSlice === 0) await afterStep(rowCount);
     }
-    for (const _ of split.mergePendingValues()) await afterStep(rowCount);
+    for (const _ of split.finishKinds()) await afterStep(rowCount);
     split.finish();
-    const indexBytes = source.fieldIndexBytes / factor;
+    const rebuilt = rowKinds().filter(({ untilRebuilt }) => untilRebuilt !== undefined);
+    const rebuiltBytes = sumOf(rebuilt.map(({ prefix }) => source.rebuiltBytes(prefix))) / factor;
     return [...children].map(([shard, child]) => ({
       shard,
       path: pathOf(shard),
       bytes: fileBytes(pathOf(shard)),
-      replicaBytes: withIndexes(child.replicaBytes, indexBytes) + logPreallocateBytes,
+      replicaBytes: withRebuilt(child.replicaBytes, rebuiltBytes) + logPreallocateBytes,
       revision: movedTo(shard, head.applied.appliedIndex),
     }));
   } finally {
@@ -99,10 +111,10 @@ export async function splitParent(
   }
 }
 
-/** While a node builds indexes, it keeps room for a checkpoint in which each new row may change a page of the database. */
-function withIndexes(replicaBytes: number, indexBytes: number): number {
-  if (indexBytes === 0) return replicaBytes;
-  const bytes = replicaBytes + indexBytes;
+/** While a node builds rows again, it keeps room for a checkpoint in which each new row may change a page of the database. */
+function withRebuilt(replicaBytes: number, rebuiltBytes: number): number {
+  if (rebuiltBytes === 0) return replicaBytes;
+  const bytes = replicaBytes + rebuiltBytes;
   return bytes + Math.min(bytes, 2 * defaultLimits.checkpointBytes);
 }
 
@@ -131,16 +143,34 @@ const lowestNumber = (number: number): number =>
 class ParentSplit {
   readonly #parent: Parent;
   readonly #children: ReadonlyMap<number, BackupBuilder>;
+  /** The split as the kinds of hidden rows see it. */
+  readonly #split: Split;
 
   constructor(parent: Parent, children: ReadonlyMap<number, BackupBuilder>) {
     this.#parent = parent;
     this.#children = children;
+    const { plan, source, survey, shards } = parent;
+    this.#split = {
+      layout: plan.layout,
+      shards,
+      keyspace: plan.source.name,
+      revision: source.head.applied.appliedIndex,
+      parent: source,
+      child: (shard) => this.#rowsOf(shard),
+      shardOf: (key) => shardIn(plan.layout, key),
+      movedTo,
+      newName: (name) => plan.renames.queue(name),
+      renamed: (row) => plan.renames.row(row),
+      addAddress: (row, moreBytes) => survey.addAddress(row, moreBytes),
+      addPartedLease: (lease, its) => survey.addPartedLease(lease, its),
+      addProblem: (text) => survey.addProblem(text),
+    };
   }
 
   addRow(stored: Row): void {
     const { plan, survey } = this.#parent;
     if (isHidden(stored.key)) {
-      for (const [shard, row] of placesOfHidden(stored, this.#parent)) this.#add(shard, row);
+      for (const [shard, row] of this.#placesOfHidden(stored)) this.#add(shard, row);
       return;
     }
     const row = plan.renames.row(stored);
@@ -151,6 +181,21 @@ class ParentSplit {
     const shard = shardIn(plan.layout, row.key);
     survey.addKey(shard, row);
     this.#add(shard, row);
+  }
+
+  #placesOfHidden(row: Row): readonly Placed[] {
+    const [{ survey }, kind] = [this.#parent, rowKindOf(row.key)];
+    if (kind === null) {
+      const [unknown] = /^(?:queue\/)?[^/\0]*/.exec(row.key.slice(1)) ?? [];
+      survey.addProblem(
+        `this version cannot split the internal rows of the kind ${unknown}; use the version of the nodes`,
+      );
+      return [];
+    }
+    survey.addHidden(kind);
+    const { split: rule = toOwner } = kind;
+    if (rule === "drop") return [];
+    return (rule === "copy" ? toAll : rule)(row, this.#split, nameOfRow(kind, row.key));
   }
 
   /** A stored request does not name its keys, so a retry may reach any child. */
@@ -164,38 +209,21 @@ class ParentSplit {
     for (const child of this.#children.values()) child.addRequest(moved);
   }
 
-  /** A block of pending values mixes the series of all children. Yields after each part of their tree. */
-  *mergePendingValues(): Generator<void> {
-    const get = (key: string) => this.#parent.source.get(key);
-    const rows: RowReader = { get, revisions: get, scan: () => [] };
-    const top = treeTopOf(rows);
-    if (top !== null) yield* this.#mergePart(rows, top.root);
+  /** Yields after each short part of the work. */
+  *finishKinds(): Generator<void> {
+    for (const { finishSplit } of rowKinds()) yield* finishSplit?.(this.#split) ?? [];
   }
 
-  /** A deeper part has older values. */
-  *#mergePart(rows: RowReader, part: TreePart): Generator<void> {
-    for (const deeper of childrenOfPart(rows, part)) yield* this.#mergePart(rows, deeper);
-    for (const run of joinRuns(runsOfPart(rows, part))) {
-      const name = unpackName(nameOfRun(run));
-      this.#mergeIn(shardIn(this.#parent.plan.layout, name)).add(name, valuesInRuns([run]));
-    }
-    yield;
-  }
-
-  #mergeIn(shard: number): SeriesMerge {
+  #rowsOf(shard: number): Pick<Rows, "get" | "put"> {
     const child = this.#childOf(shard);
-    const rows: Pick<Rows, "get" | "scan" | "put"> = {
+    return {
       get: (key) => child.get(key),
-      // A merge scans only for outdated pages, and no page is outdated at the time 0.
-      scan: () => [],
       put: (row) => {
         child.remove(row.key);
         this.#addNew(shard, row);
         return null;
       },
     };
-    const revision = this.#parent.source.head.applied.appliedIndex;
-    return new SeriesMerge(rows as Rows, { revision, nowMs: 0, pageWith: packedPageWith });
   }
 
   finish(): void {

@@ -8,6 +8,7 @@ import { byteSizeText } from "../../server/store/format/byte-size.ts";
 import { counted } from "../../server/store/format/counted.ts";
 import { reply, type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
+import { rowKinds, type RowKind } from "../../server/store/row-transfer.ts";
 import { fitsLayout, partedJobText } from "../transfer/jobs.ts";
 import { baseOfQueue } from "../transfer/queue-renames.ts";
 import { UnfitObjects, type UnfitKind } from "../transfer/unfit-objects.ts";
@@ -21,8 +22,8 @@ interface Size {
 
 export interface SplitReport {
   readonly shards: readonly (Size & { readonly shard: number })[];
-  /** The rows of Deno KV, which do not count as keys. */
-  readonly denoRows: number;
+  /** The numbers of hidden rows, for the kinds that declare `countedAs`. They do not count as keys. */
+  readonly [field: `${string}Rows`]: number;
   /** The share of each shard in the quota. Null without a quota. */
   readonly shardBytesMax: number | null;
   readonly largestShardKeys: readonly (Size & { readonly shardKey: string })[];
@@ -37,8 +38,10 @@ const shownMax = 5;
 
 const raiseQuota = "raise the quota of the new keyspace with kv keyspace set --max-bytes";
 
+const countedKinds = () => rowKinds().flatMap(({ countedAs }) => countedAs ?? []);
+
 export class SplitSurvey {
-  denoRows = 0;
+  readonly #rowCounts = new Map(countedKinds().map(({ field }) => [field, 0]));
   readonly #plan: SplitPlan;
   /** Null unless the data gets its first shards. More shards of an equal depth make nothing unreachable. */
   readonly #firstLayout: ShardLayout | null;
@@ -70,10 +73,15 @@ export class SplitSurvey {
     this.#checkJobs(row);
   }
 
-  /** `state` is the key form of the job's state. A job counts as no key. */
-  addJob(state: Row, valueBytes: number): void {
-    this.#weigh(state, { keys: 0, bytes: valueBytes });
-    this.#checkJobs(state);
+  addHidden({ countedAs }: RowKind): void {
+    if (countedAs === undefined) return;
+    this.#rowCounts.set(countedAs.field, (this.#rowCounts.get(countedAs.field) ?? 0) + 1);
+  }
+
+  /** Users reach hidden data through the key of this row, but it counts as no key. */
+  addAddress(row: Row, moreBytes: number): void {
+    this.#weigh(row, { keys: 0, bytes: moreBytes });
+    this.#checkJobs(row);
   }
 
   #checkJobs(row: Row): void {
@@ -139,7 +147,7 @@ export class SplitSurvey {
     ];
     return {
       shards,
-      denoRows: this.denoRows,
+      ...Object.fromEntries(this.#rowCounts),
       shardBytesMax,
       largestShardKeys: this.#largest(shownMax).map(([shardKey, size]) => ({ shardKey, ...size })),
       problems: [...this.#problems, ...ofObjects(true)],
@@ -174,15 +182,17 @@ export const firstLines = (lines: readonly string[]): string[] => [
 const sizeText = ({ keys, bytes }: Size): string =>
   `${counted(keys, "key", "keys")}, ${byteSizeText(bytes)}`;
 
-export const denoPhrases = ({ denoRows }: SplitReport): string[] =>
-  denoRows > 0 ? [`${counted(denoRows, "row", "rows")} of Deno KV`] : [];
+export const countPhrases = (report: SplitReport): string[] =>
+  countedKinds().flatMap(({ field, name }) =>
+    report[field] ? `${counted(report[field], "row", "rows")} of ${name}` : [],
+  );
 
 export function dryRunReply(report: SplitReport): ReplyForms {
   const { shards, shardBytesMax, largestShardKeys, problems, warnings } = report;
   const quota = shardBytesMax === null ? "" : ` of at most ${byteSizeText(shardBytesMax)}`;
   const lines = [
     ...shards.map((each) => `shard ${each.shard}: ${sizeText(each)}${quota}`),
-    ...denoPhrases(report),
+    ...countPhrases(report),
     ...(largestShardKeys.length > 0 ? ["the largest shard keys:"] : []),
     ...largestShardKeys.map((each) => `  ${each.shardKey}: ${sizeText(each)}`),
     ...problems.map((text) => `problem: ${text}`),

@@ -4,12 +4,6 @@ import { createReadStream, rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { showNodes } from "../../server/domains/cluster/status-operations.ts";
-import {
-  blockedAdvice,
-  definitionText,
-  stateText,
-} from "../../server/domains/indexes/store/index-text.ts";
-import { listIndexes } from "../../server/domains/indexes/routes/operations.ts";
 import { listKeyspaces } from "../../server/domains/keyspaces/operations.ts";
 import { defaultReplicas } from "../../server/domains/keyspaces/placement/decisions.ts";
 import { replicasOnNodeMax } from "../../server/domains/keyspaces/placement/placement.ts";
@@ -19,6 +13,7 @@ import { uploadPieceBytesMax } from "../../server/domains/keyspaces/restore-oper
 import type { RestoredShard } from "../../server/store/backup.ts";
 import type { Failure, Result } from "../../server/store/failure.ts";
 import { byteSizeText } from "../../server/store/format/byte-size.ts";
+import { rowKinds } from "../../server/store/row-transfer.ts";
 import { restorePart, type KeyspaceUpload } from "../directory/keyspace-upload.ts";
 import { cleanOnSignal } from "../process/interruption.ts";
 import { currentNodes, isTightFor, nodeIn } from "../remote/node-disks.ts";
@@ -191,7 +186,7 @@ export class SplitTarget {
       }
       const mixed = (await this.#unlessOfThisRun()) ?? (await this.#unlessAllOfThisRun());
       if (mixed !== null) return { ...mixed, outcome: "unknown" };
-      const built = (await untilCopied()) ?? (await this.#untilIndexed());
+      const built = (await untilCopied()) ?? (await this.#untilRebuilt());
       if (!built.ok) return this.#unfinished(built);
       const areFew = restored.some(({ wanted }) => wanted.length < replicas);
       return {
@@ -216,24 +211,21 @@ export class SplitTarget {
     );
   }
 
-  /** A query fails until its index is built. */
-  async #untilIndexed(): Warned<object> {
-    for (let isFirst = true; ; isFirst = false) {
-      const listed = await sendOperation(this.#keyspace, listIndexes, {});
-      if (!listed.ok) return listed;
-      const building = listed.answer.indexes.filter(({ state }) => state === "building");
-      if (building.every(({ paused }) => paused !== undefined)) {
-        const warning = `an index waits for space, and its queries fail; see kv index list --keyspace ${this.#name}`;
-        const blocked = listed.answer.indexes
-          .filter(({ state }) => state === "blocked")
-          .map(
-            (each) => `the index ${definitionText(each)} is ${stateText(each)}; ${blockedAdvice}`,
-          );
-        return { ok: true, warnings: [...(building.length > 0 ? [warning] : []), ...blocked] };
-      }
-      if (isFirst) this.#options.tell?.("waiting until the nodes have built the indexes");
-      await sleep(askAgainMs);
+  async #untilRebuilt(): Warned<object> {
+    const { tell } = this.#options;
+    const target = {
+      name: this.#name,
+      store: this.#keyspace,
+      tell,
+      pause: () => sleep(askAgainMs),
+    };
+    const warnings: string[] = [];
+    for (const { untilRebuilt } of rowKinds()) {
+      const built = await untilRebuilt?.(target);
+      if (built?.ok === false) return built;
+      warnings.push(...(built?.warnings ?? []));
     }
+    return { ok: true, warnings };
   }
 
   async removeProgressKeys(): Promise<Failure | null> {

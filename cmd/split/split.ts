@@ -6,10 +6,12 @@
  * equal range of hashes. So a child has exactly one parent, and continues its clock: deadlines and jobs need no conversion.
  *
  *   1. plan      check the flags against the backup                          split-plan.ts
- *   2. split     verify each parent, and write a backup for each child       parent-split.ts, hidden-rules.ts
+ *   2. split     verify each parent, and write a backup for each child       parent-split.ts
  *   3. judge     stop if data would be unreachable; a dry run ends here      split-survey.ts
  *   4. restore   check the cluster, send each child, wait for the copies     split-target.ts
  *   5. compare   look for writes to the source after the backup              source-writes.ts
+ *
+ * Each kind of hidden rows declares where its rows go (`server/store/row-transfer.ts`).
  *
  * Until the command ends, the keyspace has *progress keys*, whose names have a hash of the backup and the flags. A repeated command
  * continues only a keyspace with the progress key of its run. It succeeds only if each shard has its progress key,
@@ -36,7 +38,7 @@ import { splitParent, type ChildFile } from "./parent-split.ts";
 import { sourceWrites } from "./source-writes.ts";
 import { splitPlanOf, type SplitPlan } from "./split-plan.ts";
 import {
-  denoPhrases,
+  countPhrases,
   dryRunReply,
   firstLines,
   SplitSurvey,
@@ -152,7 +154,7 @@ async function restoreInto(
     ...new Set([...firstLines(report.warnings), ...checked.warnings, ...done.warnings]),
   ];
   const lines = [
-    `keyspace ${name} has ${[keys, ...denoPhrases(report)].join(" and ")}, in ${layoutPhrase(plan.layout)}`,
+    `keyspace ${name} has ${[keys, ...countPhrases(report)].join(" and ")}, in ${layoutPhrase(plan.layout)}`,
     ...deadlineLines(done.restored),
     ...warnings.map((text) => `warning: ${text}`),
     source.text,

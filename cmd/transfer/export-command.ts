@@ -2,7 +2,15 @@
 
 import { connectionFlags, keyspaceFlags } from "../../node/config/endpoints.ts";
 import type { FlagValues } from "../../node/config/flag.ts";
+import { domains } from "../../server/app/domains.ts";
+import { leftOutOf } from "../../server/store/row-transfer.ts";
 import { subcommand } from "../command-line/subcommand.ts";
+
+const flagsOfLeftOut = Object.fromEntries(
+  leftOutOf(domains.flatMap(({ rows = [] }) => rows)).flatMap(({ flag }) =>
+    flag ? [[flag.name, { help: flag.help }]] : [],
+  ),
+);
 
 const exportFlags = {
   after: { value: "KEY", help: "Continue an export after this key" },
@@ -10,8 +18,7 @@ const exportFlags = {
     value: "REVISION",
     help: "Export the keys as they were at this revision, or at one for each shard",
   },
-  "skip-series": { help: "Export the keys although the prefix also has series" },
-  "skip-deno-kv": { help: "Export the keys although there is a database of Deno KV" },
+  ...flagsOfLeftOut,
   "skip-jobs": { help: "Leave out the jobs and schedules of queues" },
   "skip-streams": { help: "Leave out the streams" },
   ...keyspaceFlags,

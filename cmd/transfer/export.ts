@@ -13,6 +13,8 @@ import {
   keepJobHistory,
 } from "../../server/domains/jobs/routes/history-operation.ts";
 import { counted } from "../../server/store/format/counted.ts";
+import { rowKinds } from "../../server/store/row-transfer.ts";
+import type { FlagValues } from "../../node/config/flag.ts";
 import type { Status } from "../../server/store/store.ts";
 import { wholeNumber } from "../../node/config/flag-parsers.ts";
 import { exitCodeOf, exitCodes, StartError, UsageError } from "../../node/process/exit.ts";
@@ -35,7 +37,7 @@ import { ExportLines } from "./export-lines.ts";
 import { incompleteLine } from "./export-boundaries.ts";
 import { indexesOf } from "./indexes.ts";
 import { LeaseTimes } from "./lease-times.ts";
-import { leftOut, type Skipped } from "./left-out.ts";
+import { leftOut } from "./left-out.ts";
 import { isReceipt } from "./receipts.ts";
 
 export async function runExport(
@@ -47,8 +49,7 @@ export async function runExport(
   const parse = (each: string): number => wholeNumber(0)({ text: each, from: "--revision" });
   const revisions = text?.split(",").map(parse);
   const skipped = {
-    series: flags["skip-series"] === true,
-    denoKv: flags["skip-deno-kv"] === true,
+    isGiven: (flag: string) => (flags as FlagValues)[flag] === true,
     jobs: flags["skip-jobs"] === true,
     streams: flags["skip-streams"] === true,
   };
@@ -83,6 +84,13 @@ function ofStandby(error: unknown): StartError | null {
   );
 }
 
+interface Skipped {
+  readonly jobs: boolean;
+  readonly streams: boolean;
+  /** Whether the flag for other data is given (`left-out.ts`). */
+  readonly isGiven: (flag: string) => boolean;
+}
+
 interface Start {
   readonly after: string | undefined;
   /** The revision of the first shard that is read, or that of each shard. */
@@ -107,7 +115,8 @@ async function printExport(
   const stores = await storesToExport(store, prefix, { after, revisions });
   const has = (feature: string): boolean =>
     statuses.some(({ features }) => features?.includes(feature) === true);
-  const left = await leftOut(store, { prefix, has, skipped });
+  const source = { store, prefix, has, hasShards: store.layout !== null };
+  const left = await leftOut(rowKinds(), source, skipped.isGiven);
   const indexes = has("indexes") ? await indexesOf(store, prefix) : [];
   if (hasHistory && !skipped.jobs) await keepJobs(stores, prefix);
   const needsCut = stores.length > 1 && revisions === undefined;

@@ -12,9 +12,13 @@ import type { DeclaresView } from "../state/declared/view.ts";
 import type { DeclaresIndexedLists } from "../store/format/list-condition.ts";
 import type { DeclaresPastView } from "../replica/requests/past-reads.ts";
 import type { DeclaresPort } from "../api/access/domain-ports.ts";
+import type { DeclaresListCheck } from "../api/operations/row-listing.ts";
+import type { DeclaresRows } from "../store/row-transfer.ts";
 
 export interface Domain
   extends
+    DeclaresRows,
+    DeclaresListCheck,
     DeclaresNeeds,
     DeclaresRules,
     DeclaresLayer,

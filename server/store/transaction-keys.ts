@@ -11,7 +11,7 @@ export interface NamedInTransaction {
 }
 
 /** The name of a lock or an election. Null for a queue that only marks leases. */
-export const nameOfQueue = (queue: string): string | null =>
+const nameOfQueue = (queue: string): string | null =>
   /^(?:lock|election)\//.test(queue) ? queue.slice(queue.indexOf("/") + 1) : null;
 
 export function namedIn({ conditions, then, otherwise }: TransactionCommand): NamedInTransaction {

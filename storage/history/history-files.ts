@@ -32,7 +32,7 @@ import {
   type BesideBackup,
   type HistoryStore,
 } from "../../server/state/history/port.ts";
-import { hasGapsInHistory } from "../../server/domains/jobs/state/job-history.ts";
+import { kindOfRow } from "../../server/state/rows/row-kinds.ts";
 import type { RowChanged } from "../../server/state/port/changes.ts";
 import { isHidden } from "../../server/state/rows/hidden-rows.ts";
 import type { StateMachine } from "../../server/state/port/port.ts";
@@ -214,7 +214,8 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
     if (!this.#isRecording || revision > this.#lastApplied) return false;
     const generation = this.#generation;
     const isInGeneration = generation !== null && revision > generation.after;
-    if (isInGeneration && !generation.touched.mayHave(key) && !hasGapsInHistory(key)) return false;
+    const isUntouched = isInGeneration && !generation.touched.mayHave(key);
+    if (isUntouched && kindOfRow(key)?.history !== "partial") return false;
     const isLarge = this.#entry.keptBytes >= this.#options.limits.historyTurnBytes;
     if (!isLarge || revision > this.#flushedIndex || this.#touchedUnflushed.has(key)) return true;
     this.#entry.owed.set(key, revision);

@@ -5,7 +5,7 @@
 
 import type { Row } from "../../server/state/commands/row.ts";
 import type { Index } from "../../server/raft/entry.ts";
-import { fullPageBytes, pageOfKey } from "../../server/domains/jobs/state/step-pages.ts";
+import { isReadOften } from "../../server/state/rows/row-kinds.ts";
 import { KeyedRing, type Place } from "./keyed-ring.ts";
 
 /**
@@ -126,9 +126,8 @@ export class RowCache {
   }
 }
 
-/** Each run and each signal of a job reads all its pages, so they are cached although they are large. */
-const isWorthCaching = ({ key, value: { byteLength } }: Row): boolean =>
-  byteLength <= cachedValueBytesMax || (byteLength <= 2 * fullPageBytes && pageOfKey(key) !== null);
+const isWorthCaching = (row: Row): boolean =>
+  row.value.byteLength <= cachedValueBytesMax || isReadOften(row);
 
 const neededBytes = ({ value, expiresMs, lease }: Row): number =>
   value.byteLength + (expiresMs === undefined && lease === undefined ? 0 : endBytes);

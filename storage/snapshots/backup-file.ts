@@ -43,7 +43,7 @@ import {
   userTable,
 } from "../tables/schema.ts";
 import { StateDamaged } from "../tables/state-damaged.ts";
-import { fieldIndexBytesOf, replicaBytesOf } from "./restored-size.ts";
+import { rebuiltBytesOf, replicaBytesOf } from "./restored-size.ts";
 import { SortedView } from "./sorted-view.ts";
 import { isNoRoom } from "../disk/no-room.ts";
 
@@ -319,8 +319,8 @@ export class BackupReader {
     return replicaBytesOf(this.#database);
   }
 
-  get fieldIndexBytes(): number {
-    return fieldIndexBytesOf(this.#database);
+  rebuiltBytes(prefix: string): number {
+    return rebuiltBytesOf(this.#database, prefix);
   }
 
   keysOfLease(lease: number): string[] {

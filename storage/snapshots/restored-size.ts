@@ -1,6 +1,6 @@
 /** Upper estimates of the space that the rows of a backup take in a replica. Its database has more indexes than a backup. */
 
-import { indexRowsPrefix } from "../../server/domains/indexes/state/index-rows.ts";
+import { afterPrefix } from "../../server/state/commands/key-range.ts";
 import type { SqliteDatabase } from "../sqlite/port.ts";
 import { fileBytes, isLargeSql, pageBytes } from "../tables/schema.ts";
 
@@ -34,14 +34,8 @@ export function replicaBytesOf(backup: SqliteDatabase): number {
   return emptyReplicaBytes + pagesFactor * fileBytes(backup.path) + twinBytes;
 }
 
-/** The space for the rows of the indexes of values, if the nodes build them again. */
-export function fieldIndexBytesOf(backup: SqliteDatabase): number {
+/** The space for the rows with a prefix, if the nodes build them again. */
+export function rebuiltBytesOf(backup: SqliteDatabase, prefix: string): number {
   const ofRow = `2 * ${entrySql(10)} + ${fillFactor} * (${keySql} + length(value) + 40)`;
-  return totalOf(
-    backup,
-    ofRow,
-    "kv WHERE key >= ? AND key < ?",
-    indexRowsPrefix,
-    `${indexRowsPrefix}~`,
-  );
+  return totalOf(backup, ofRow, "kv WHERE key >= ? AND key < ?", prefix, afterPrefix(prefix));
 }

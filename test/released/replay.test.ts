@@ -14,8 +14,10 @@ import {
   machineIn,
   machineNumbers,
 } from "../../server/state/commands/command-header.ts";
+import { queueOfPlace } from "../../server/state/rows/hidden-rows.ts";
+import { kindOfRow } from "../../server/state/rows/row-kinds.ts";
 import { scopedTest } from "../e2e/scope.ts";
-import { readRecording, replay, samples, storedLogs } from "./replay/logs.ts";
+import { readRecording, replay, samples, storedHiddenKeys, storedLogs } from "./replay/logs.ts";
 
 function textOf({ index, kind, data }: LogEntry): string {
   const command =
@@ -25,18 +27,29 @@ function textOf({ index, kind, data }: LogEntry): string {
   return `entry ${index}: ${inspect(command, { depth: 6, maxArrayLength: 16 })}`;
 }
 
+let hiddenCount = 0;
+
 for (const sample of samples) {
   scopedTest(`each log entry of ${sample} leads to its recorded state`, async (scope) => {
     const { drawn, checksums } = readRecording(sample);
     const logs = { ...storedLogs(scope, sample), ...drawn };
     assert.equal(Object.keys(logs), Object.keys(checksums));
+    const hiddenKeys = new Set(storedHiddenKeys(scope, sample));
     for (const [name, log] of Object.entries(logs)) {
-      const [found, recorded = []] = [replay(scope, log), checksums[name]];
+      const [found, recorded = []] = [replay(scope, log, hiddenKeys), checksums[name]];
       assert.is(found.length, recorded.length, name);
       const first = log.entries.find((_, at) => found[at] !== recorded[at]);
       if (first) assert.unreachable(`the state of "${name}" differs after ${textOf(first)}`);
     }
+    // The drawn transactions join a lock without a name, which no request can do.
+    const undeclared = [...hiddenKeys].filter(
+      (key) => kindOfRow(key) === null && queueOfPlace(key) !== "lock",
+    );
+    assert.equal(undeclared, [], "the kind of each hidden row is declared");
+    hiddenCount += hiddenKeys.size;
   });
 }
+
+test("the samples have hidden rows", () => assert.ok(hiddenCount > 0));
 
 test.run();

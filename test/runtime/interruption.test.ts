@@ -16,6 +16,7 @@ import { readHook } from "../../storage/sqlite/native.ts";
 import { scenario } from "../e2e/scope.ts";
 import { skipped } from "../harness/skipped.ts";
 import { endSlowReads, startWatchdog } from "./slow-reads.ts";
+import "../../server/app/domains.ts";
 
 const longMs = 600_000;
 const runOf = (timeoutMs: number) => ({ method: "a", label: "a", timeoutMs, isPending: false });

@@ -7,6 +7,7 @@ import { HistoryFiles } from "../../storage/history/history-files.ts";
 import { keyedFeatures } from "../server/state/earlier-features.ts";
 import { Random } from "../raft/random.ts";
 import type { Scene } from "./store-scene.ts";
+import "../../server/app/domains.ts";
 
 const noTimer = () => ({ cancel() {} });
 const clock = {

@@ -11,7 +11,7 @@ import {
   type TransactionCommand,
 } from "../../state/commands/transaction.ts";
 import { jobOfCondition } from "../../domains/jobs/state/job-outputs.ts";
-import { streamOfKey, streamRowsPrefix } from "../../domains/streams/state/stream-rows.ts";
+import { ownerOfRow, ownersOfPrefix } from "../../state/rows/row-kinds.ts";
 import { archiveElections } from "../../store/archive.ts";
 import type { ClusterPort } from "../../store/cluster.ts";
 import { rangeOf, type RowSelection } from "../../store/options.ts";
@@ -63,20 +63,17 @@ const row =
 
 const [reads, writes, streams] = [row("read"), row("write"), row("stream")];
 
-/** The rows of a stream need the right on its name. */
+/** A hidden row needs the right on the key that owns it. */
 export const onKey =
   (action: KeyAction) =>
-  (key: string): Need => ({ kind: "key", action, key: streamOfKey(key) ?? key });
+  (key: string): Need => ({ kind: "key", action, key: ownerOfRow(key) ?? key });
 
 export const onRange =
   (action: KeyAction) =>
   (selection: RowSelection): Need => {
-    const { prefix = "" } = selection;
-    if (streamOfKey(prefix) !== null) return onKey(action)(prefix);
-    const names = prefix.startsWith(streamRowsPrefix) && {
-      prefix: prefix.slice(streamRowsPrefix.length),
-    };
-    return { kind: "range", action, range: rangeOf(names || selection) };
+    const owners = ownersOfPrefix(selection.prefix ?? "");
+    if (owners !== null && "key" in owners) return onKey(action)(owners.key);
+    return { kind: "range", action, range: rangeOf(owners ?? selection) };
   };
 
 export const one = (kind: "anyWrite" | "monitor" | "backup" | "admin" | "nothing") => (): Need => ({

@@ -2,7 +2,7 @@
 
 import * as v from "valibot";
 import { accepts, readHeaders, revisionHeaderOf } from "../headers.ts";
-import { guardedHeaders, type HttpAnswer } from "../http/answer.ts";
+import { guardedHeaders, type HttpAnswer, type RequestHead } from "../http/answer.ts";
 import { BodyPieces, jsonBody, jsonPage, type BodyPage } from "../http/pieces.ts";
 import { booleanField, valueProperties } from "./common-fields.ts";
 import {
@@ -30,12 +30,36 @@ import type {
   RowSelection,
 } from "../../store/options.ts";
 import { lacksResponseRoom } from "../../budget/response-budget.ts";
-import type { ListAnswer } from "../../store/store.ts";
+import type { ListAnswer, Store } from "../../store/store.ts";
 import { expiringKeyJson, rowHeader } from "../../store/format/row-header.ts";
 import type { CommandStore } from "../../store/command-store.ts";
 import { counted } from "../../store/format/counted.ts";
+import { domainTable } from "../../base/domain-tables.ts";
 
 const { listRowsDefault } = defaultLimits;
+
+/** The parameters of a list of keys. */
+export interface ListQuery {
+  readonly prefix?: string | undefined;
+  readonly cursor?: string | undefined;
+  readonly limit?: number | undefined;
+  readonly revision?: number | undefined;
+}
+
+export type ListCheck = (
+  store: Pick<Store, "list">,
+  query: ListQuery,
+  head: RequestHead,
+) => Promise<Failure | null> | null;
+
+export interface DeclaresListCheck {
+  /** Rejects a list of keys whose caller would silently miss the hidden rows of the domain. Null accepts the list. */
+  readonly refusalOfList?: ListCheck;
+}
+
+export const listChecks = domainTable((domains: readonly DeclaresListCheck[]) =>
+  domains.flatMap(({ refusalOfList }) => refusalOfList ?? []),
+);
 
 export type SourcePage = Omit<Extract<ListAnswer, { readonly ok: true }>, "revision"> &
   Revised & {

@@ -14,10 +14,10 @@ import type { ShardPlace } from "../../state/catalog/catalog-table.ts";
 import { firstKey } from "../../state/commands/key-range.ts";
 import type { TransactionCommand } from "../../state/commands/transaction.ts";
 import { isHidden, leaseOfKey, queueOfPlace, tokenOfPlace } from "../../state/rows/hidden-rows.ts";
-import { streamOfKey } from "../../domains/streams/state/stream-rows.ts";
+import { ownerOfRow, ownersOfPrefix } from "../../state/rows/row-kinds.ts";
 import { shownValue, type Failure } from "../../store/failure.ts";
 import type { ReadOptions, RowSelection } from "../../store/options.ts";
-import { namedIn, nameOfQueue } from "../../store/transaction-keys.ts";
+import { namedIn } from "../../store/transaction-keys.ts";
 import { noLease } from "../owned-leases.ts";
 import { crossShard } from "./keyspace-failures.ts";
 
@@ -32,7 +32,7 @@ export class ShardRules {
   }
 
   key(key: string): Failure | null {
-    if (isHidden(key)) return this.#hidden(key);
+    if (isHidden(key)) return this.#hidden(key, ownerOfRow(key));
     return this.#elsewhere(key, shardOfKey(key, this.#place));
   }
 
@@ -55,7 +55,10 @@ export class ShardRules {
   selection(selection: RowSelection): Failure | null {
     const { depth, shards } = this.#place;
     const first = selection.prefix || (selection.start ?? "");
-    if (isHidden(first)) return this.#hidden(first);
+    if (isHidden(first)) {
+      const owners = ownersOfPrefix(first);
+      return this.#hidden(first, owners !== null && "key" in owners ? owners.key : null);
+    }
     const shardKey = shardKeyOfSelection(selection, depth);
     return shardKey === null ? null : this.#elsewhere(first, shardOfShardKey(shardKey, shards));
   }
@@ -120,15 +123,13 @@ export class ShardRules {
     return named !== shard && named < shards ? named : null;
   }
 
-  /** Sessions read the rows of leases and queues by their hidden keys. The record of a job is read after its queue was checked. */
-  #hidden(key: string): Failure | null {
-    const stream = streamOfKey(key);
-    if (stream !== null) return this.key(stream);
-    const queue = queueOfPlace(key);
+  /** A hidden row is on the shard of its owner, or of the lease in its key. Any shard may have other hidden rows. */
+  #hidden(key: string, owner: string | null): Failure | null {
+    if (owner !== null) return this.key(owner);
     // The prefix of all leases gives 0.
-    if (queue === null) return this.lease(leaseOfKey(key) || undefined);
-    const name = nameOfQueue(queue);
-    return name === null ? this.lease(tokenOfPlace(key)) : this.key(name);
+    return this.lease(
+      queueOfPlace(key) === null ? leaseOfKey(key) || undefined : tokenOfPlace(key),
+    );
   }
 
   #elsewhere(key: string, its: number): Failure | null {

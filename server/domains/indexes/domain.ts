@@ -10,9 +10,11 @@ import { indexReads } from "./state/index-reads.ts";
 import { indexedLists } from "./store/listed-index.ts";
 import { fieldIndexNeeds } from "./state/index-write-needs.ts";
 import { port } from "./store/port.ts";
+import { indexRows } from "./rows.ts";
 
 export const indexes: Domain = {
   name: "indexes",
+  rows: indexRows,
   needs: fieldIndexNeeds,
   keyspaceDeclarations: indexDeclarations,
   port,

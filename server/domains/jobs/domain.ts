@@ -7,9 +7,14 @@ import { migrationSlices } from "./store/migration-slices.ts";
 import { jobReads } from "./state/job-reads.ts";
 import { pastJobs } from "./store/past-jobs.ts";
 import { jobHints } from "./state/job-hints.ts";
+import { refusalOfEarlierExport } from "./routes/earlier-export.ts";
+import { isPageOfSteps, jobRows } from "./rows.ts";
 
 export const jobs: Domain = {
   name: "jobs",
+  rows: jobRows,
+  isReadOften: isPageOfSteps,
+  refusalOfList: refusalOfEarlierExport,
   needs: jobHints,
   keyspaceDeclarations: jobDeclarations,
   rules: { jobs: jobRules },

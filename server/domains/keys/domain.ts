@@ -4,9 +4,11 @@ import type { HttpOperation } from "../../api/operations/operation.ts";
 import type { Domain } from "../domain.ts";
 import { keyDeclarations } from "./operations.ts";
 import { keyNeeds } from "../../state/keys/key-needs.ts";
+import { heldDatesKey } from "../../state/rows/hidden-rows.ts";
 
 export const keys = (addJob: HttpOperation): Domain => ({
   name: "keys",
+  rows: [{ prefix: heldDatesKey, owner: null, export: "derived", split: "copy" }],
   needs: keyNeeds,
   keyspaceDeclarations: keyDeclarations(addJob),
 });

@@ -8,9 +8,11 @@ import { seriesResultCodec } from "./state/series-codec.ts";
 import { pointsQuery } from "./state/series-reading.ts";
 import { namesQuery } from "./state/series-names.ts";
 import { port } from "./store/port.ts";
+import { seriesRows } from "./rows.ts";
 
 export const series: Domain = {
   name: "series",
+  rows: seriesRows,
   keyspaceDeclarations: seriesDeclarations,
   port,
   rules: { runSeriesCommand },

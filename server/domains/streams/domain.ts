@@ -5,9 +5,11 @@ import { streamToolDeclarations } from "./routes/commands.ts";
 import { streamDeclarations } from "./routes/operations.ts";
 import { streamRules } from "./state/stream-operation.ts";
 import { streamNeeds } from "./state/stream-needs.ts";
+import { streamRows } from "./rows.ts";
 
 export const streams: Domain = {
   name: "streams",
+  rows: streamRows,
   needs: streamNeeds,
   keyspaceDeclarations: [...streamDeclarations, ...streamToolDeclarations],
   rules: streamRules,

@@ -5,13 +5,10 @@
 
 import { namedKeysMax, type ExpireCommand, type ExpiredResult } from "../commands/command.ts";
 import { isOverdue, type Moment } from "../commands/dates.ts";
-import { holdersAt, isClaimPrefix } from "../../domains/indexes/state/strict-indexes.ts";
 import { expiredPerEntry } from "../rows/deadlines.ts";
 import { heldDatesKey, leaseOfKey } from "../rows/hidden-rows.ts";
+import { kindOfRow } from "../rows/row-kinds.ts";
 import type { Index } from "../../raft/entry.ts";
-import { jobOfOwner } from "../../domains/streams/state/stream-owner.ts";
-import { headOf, isHeadKey, streamOfKey } from "../../domains/streams/state/stream-rows.ts";
-import { sweepKey, sweepLater, sweepStreams } from "../../domains/streams/state/stream-sweep.ts";
 import type { Rules } from "./newest-rules.ts";
 import type { RowReader, Rows, RowState } from "../rows/rows.ts";
 
@@ -23,7 +20,7 @@ export function expire(
 ): ExpiredResult {
   const wallMs = command.wallMs === undefined || areDatesHeld(rows) ? undefined : command.wallMs;
   const now = { timeMs: rows.timeMs, wallMs };
-  const named = command.keys && withHolders(rows, command.keys);
+  const named = command.keys && keysFor(rows, command.keys);
   const overdue =
     named?.filter((key) => isOverdue(deadlineOf(rows, key), now)) ?? earliest(rows, now);
   const keys: string[] = [];
@@ -40,25 +37,20 @@ export function expire(
       rows.remove(key, "expire");
       keys.push(key);
     }
-    if (isHeadKey(next)) sweepLater(rows, streamOfKey(next) ?? "", revision);
-    if (next === sweepKey) swept += sweepStreams(rows, revision);
+    swept += kindOfRow(next)?.expiry?.after?.(rows, next, revision) ?? 0;
     if (keys.length + swept >= expiredPerEntry) break;
   }
   return { op: "expired", keys };
 }
 
-/** An open output lives as long as its job. Its close is a write, so its `ttl` starts again then. A date still ends it. */
-export function outlivesDeadline(rows: RowReader, key: string): boolean {
-  const head = isHeadKey(key) ? headOf(rows.get(key)) : null;
-  return head?.idleMs !== undefined && head.isClosed !== true && jobOfOwner(head.owner) !== null;
-}
+export const outlivesDeadline = (rows: RowReader, key: string): boolean =>
+  kindOfRow(key)?.expiry?.outlives?.(rows, key) === true;
 
-/** The name of a claim in a unique index stands for its holders (`server/domains/indexes/state/strict-indexes.ts`). */
-function withHolders(rows: RowReader, names: readonly string[]): readonly string[] {
-  if (!names.some(isClaimPrefix)) return names;
-  return [
-    ...new Set(names.flatMap((name) => (isClaimPrefix(name) ? holdersAt(rows, name) : name))),
-  ];
+/** The keys that the names in an `expire` stand for. */
+function keysFor(rows: RowReader, names: readonly string[]): readonly string[] {
+  const ruleOf = (name: string) => kindOfRow(name)?.expiry?.standsFor;
+  if (!names.some((name) => ruleOf(name) !== undefined)) return names;
+  return [...new Set(names.flatMap((name) => ruleOf(name)?.(rows, name) ?? name))];
 }
 
 /**

@@ -10,6 +10,7 @@ import { withRebuiltState } from "../../../cmd/archive/restore/rebuild.ts";
 import { DirectoryStore } from "../../../cmd/archive/store/directory-store.ts";
 import { root } from "../../e2e/executable.ts";
 import { scenario } from "../../e2e/scope.ts";
+import "../../../server/app/domains.ts";
 
 scenario("entries after the target leave no trace in the rebuilt shards", async (scope) => {
   const directory = scope.temporaryDirectory();

@@ -3,7 +3,6 @@
 import { deepStrictEqual, rejects } from "node:assert";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { hiddenRules } from "../../../cmd/split/hidden-rules.ts";
 import { must } from "../../../server/base/assert.ts";
 import { configuration } from "../../../server/raft/configuration.ts";
 import { index, nodeId } from "../../../server/raft/entry.ts";
@@ -16,9 +15,9 @@ import {
 import { indexListKey, textOf } from "../../../server/domains/indexes/state/index-rows.ts";
 import { requestKnownMs } from "../../../server/state/port/stored-requests.ts";
 import { isHidden } from "../../../server/state/rows/hidden-rows.ts";
+import { kindOfRow, storedKinds } from "../../../server/state/rows/row-kinds.ts";
 import { scopedTest } from "../../e2e/scope.ts";
 import { members, none } from "../../storage/store-scene.ts";
-import { codeFiles } from "../../style/source.ts";
 import { DrawnStore, droppedTtlMs, increment, once } from "./drawn-store.ts";
 import { machineFrom, runIn, SourceShard, splitFiles } from "./split-files.ts";
 import { listed, StoreReads } from "./store-reads.ts";
@@ -93,7 +92,11 @@ test("the seeds produce every kind of hidden row and of stored result", () => {
     .flatMap((trial) => drawnStore(trial, oldQueues).shards);
   const kinds = shards.map(({ rows }) => [...rows.keys()].filter(isHidden).map(kindOf));
   // Deno KV stops a split, so it has its own test.
-  deepStrictEqual(new Set([...kinds.flat(), "deno"]), new Set(hiddenRules.keys()));
+  const keys = [...shards.flatMap(({ rows }) => [...rows.keys()].filter(isHidden)), "\0deno/"];
+  deepStrictEqual(
+    new Set(keys.map((key) => kindOfRow(key)?.prefix)),
+    new Set(storedKinds().map(({ prefix }) => prefix)),
+  );
   assert.ok(
     kinds.some((own) => own.filter((kind) => kind === "series-branch").length > 1),
     "a deep tree",
@@ -112,27 +115,6 @@ test("the seeds produce every kind of hidden row and of stored result", () => {
   assert.ok(
     records.some(({ answer }) => answer[0] === 0),
     "joined results",
-  );
-});
-
-test("the rules are the hidden prefixes in the source", () => {
-  const source = codeFiles()
-    .filter(({ path }) => /^(?:server|storage|node)\//.test(path))
-    .map(({ text }) => text)
-    .join("\n");
-  const found = (form: RegExp): string[] =>
-    Array.from(source.matchAll(form), ([, name = ""]) => name);
-  const queues = [
-    ...found(/(?:: Queue =>?\s+|queuePrefix\(|placeKey\()["`]([\w-]+)\//g),
-    ...found(/type QueueKind =([^;]+);/g).flatMap((union) => union.match(/[\w-]+/g) ?? []),
-  ];
-  // `request` is only a name in the estimate of a write's size.
-  const others = found(/["`]\\(?:0|x00|u0000)([a-z][\w-]*)/g).filter(
-    (kind) => kind !== "queue" && kind !== "request",
-  );
-  deepStrictEqual(
-    new Set([...others, ...queues.map((kind) => `queue/${kind}`)]),
-    new Set(hiddenRules.keys()),
   );
 });
 

@@ -8,6 +8,7 @@ import { splitPlanOf } from "../../../cmd/split/split-plan.ts";
 import { splitBackup } from "../../../cmd/split/split.ts";
 import { MapRequests } from "../../../lab/state/map-requests.ts";
 import { MapRows } from "../../../lab/state/map-rows.ts";
+import "../../../server/app/domains.ts";
 import { must } from "../../../server/base/assert.ts";
 import type { RestoreValues } from "../../../server/domains/keyspaces/restore-operations.ts";
 import { configuration } from "../../../server/raft/configuration.ts";

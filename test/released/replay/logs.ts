@@ -17,6 +17,7 @@ import { loadSqlite } from "../../../storage/sqlite/open.ts";
 import { KeyValueStore, type OpenOptions } from "../../../storage/state/key-value-store.ts";
 import type { Scope } from "../../e2e/scope.ts";
 import { unpackStored } from "../stored-scene.ts";
+import { prefixRange } from "../../../server/state/commands/key-range.ts";
 
 export interface Log {
   readonly entries: readonly LogEntry[];
@@ -106,14 +107,39 @@ export function storedLogs(scope: Scope, sample: string): Record<string, Log> {
 /** Entries between two flushes, so that some rows are read from SQLite, and others from memory. */
 const flushEntries = 50;
 
-/** Applies the entries, and returns the checksum of the state after each. It changes the base of the log. */
-export function replay(scope: Scope, { entries, base }: Log): number[] {
+const hiddenRows = { type: "list", range: prefixRange("\0"), after: null, groups: null } as const;
+
+function hiddenKeysIn(store: KeyValueStore): string[] {
+  const whole = { reverse: false, keysOnly: true, limit: Infinity, bytesMax: Infinity };
+  const listed = store.lookup({ ...hiddenRows, ...whole });
+  return listed.type === "list" ? listed.rows.map(({ key }) => key) : [];
+}
+
+/**
+ * Applies the entries, and returns the checksum of the state after each. It changes the base of the log.
+ * `hiddenKeys` gets the keys of the hidden rows at each flush, and at the end.
+ */
+export function replay(scope: Scope, { entries, base }: Log, hiddenKeys?: Set<string>): number[] {
   return withStore(base ?? { path: join(scope.temporaryDirectory(), "state.sqlite") }, (store) =>
     entries.map((entry, at) => {
       if (at === 0) store.skipTo(index(entry.index - 1));
       store.apply(entry);
-      if (entry.index % flushEntries === 0) store.flush();
+      const isFlushed = entry.index % flushEntries === 0;
+      if (isFlushed) store.flush();
+      if (isFlushed || at === entries.length - 1)
+        for (const key of hiddenKeysIn(store)) hiddenKeys?.add(key);
       return store.stateChecksum;
     }),
   );
+}
+
+/** The keys of the hidden rows in the databases of all replicas of the sample. */
+export function storedHiddenKeys(scope: Scope, sample: string): string[] {
+  const cwd = unpackStored(scope, sample);
+  return globSync("**/state.sqlite", { cwd }).flatMap((path) => {
+    const database = driver.open(join(cwd, path));
+    const rows = database.prepare("SELECT key FROM kv WHERE key < char(1)").all();
+    database.close();
+    return rows.map(({ key }) => key as string);
+  });
 }

@@ -8,6 +8,8 @@ import type { ChainLink } from "../../../state/commands/batch.ts";
 import { Buffer } from "node:buffer";
 import type { Index } from "../../../raft/entry.ts";
 
+export const denoRowsPrefix = "\0deno/";
+
 export const denoChecksMax = 100;
 export const denoMutationsMax = 1_000;
 /** Maximum bytes of a key. The end of a range may have one more. */
@@ -108,7 +110,7 @@ export interface DenoWriteResult {
 }
 
 /** All rows of a database have keys that begin with it. Keys of users contain no NUL. */
-export const denoPrefix = (database: string): string => `\0deno/${database}\0`;
+export const denoPrefix = (database: string): string => `${denoRowsPrefix}${database}\0`;
 
 /** The queue of jobs of a database. Its keys are those that a program with rights on the database may write. */
 export const denoQueue = (database: string): string => `deno/${database}`;

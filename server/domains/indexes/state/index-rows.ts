@@ -17,6 +17,7 @@ import type { RowReader, Rows } from "../../../state/rows/rows.ts";
 
 export const indexListKey = "\0index-list";
 export const indexRowsPrefix = "\0index/";
+export const progressPrefix = "\0index-progress/";
 
 /** The beginning of the entries and back rows of an index. */
 export const prefixOfIndex = (id: number): string => `${indexRowsPrefix}${id}/`;
@@ -36,7 +37,7 @@ export const keyOfEntry = (entry: string): string => entry.slice(entry.lastIndex
 
 export const backKey = (id: number, key: string): string => `${indexRowsPrefix}${id}/k${key}`;
 
-export const progressKey = (id: number): string => `\0index-progress/${id}`;
+export const progressKey = (id: number): string => `${progressPrefix}${id}`;
 
 /** Both counts include removed keys until they are swept. */
 export interface IndexProgress {

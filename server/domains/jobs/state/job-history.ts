@@ -10,7 +10,7 @@
 import type { Index } from "../../../raft/entry.ts";
 import { noBytes } from "../../../state/commands/row.ts";
 import type { RowReader, Rows } from "../../../state/rows/rows.ts";
-import { orderKeyOf, orderPrefix } from "./job-order.ts";
+import { orderKeyOf } from "./job-order.ts";
 
 export const jobHistoryKey = "\0job-history";
 
@@ -21,10 +21,6 @@ export function keepJobHistory(rows: Rows, revision: Index): void {
   const expiresMs = rows.timeMs + jobHistoryMs;
   rows.put({ key: jobHistoryKey, value: noBytes, contentType: null, expiresMs }, revision);
 }
-
-/** Whether the history may lack the change that has written this row. */
-export const hasGapsInHistory = (key: string): boolean =>
-  key.startsWith("\0job") || key.startsWith(orderPrefix);
 
 /** The queue must have had records at `revision`. */
 export function areJobsKnownAt(newest: RowReader, queue: string, revision: number): boolean {

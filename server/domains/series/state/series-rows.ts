@@ -16,8 +16,8 @@ import type { KeyRange } from "../../../state/commands/key-range.ts";
 
 export const pageBuckets = 100;
 
-const seriesPrefix = "\0series/";
-const pagePrefix = "\0series-page/";
+export const seriesPrefix = "\0series/";
+export const pagePrefix = "\0series-page/";
 /** Hex digits of a page's number. With a fixed length the keys are in the order of time. */
 const pageDigits = 9;
 

@@ -34,8 +34,10 @@ export interface TreeTop {
 }
 
 export const treeKey = "\0series-tree";
-export const branchKey = (id: number): string => `\0series-branch/${id}`;
-export const blockKey = (id: number, number: number): string => `\0series-block/${id}/${number}`;
+export const branchPrefix = "\0series-branch/";
+export const blockPrefix = "\0series-block/";
+export const branchKey = (id: number): string => `${branchPrefix}${id}`;
+export const blockKey = (id: number, number: number): string => `${blockPrefix}${id}/${number}`;
 
 function writeParts(writer: PackedWriter, parts: readonly TreePart[]): void {
   for (const { from, id, isLeaf, blocks, values, bytes } of parts) {

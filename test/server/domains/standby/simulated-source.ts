@@ -17,6 +17,7 @@ import { Watches } from "../../../../server/replica/watch/watches.ts";
 import { SuspensionNote } from "../../../../storage/directory/suspension-note.ts";
 import { SnapshotFiles } from "../../../../storage/snapshots/snapshot-files.ts";
 import type { SimulatedNodes } from "../../nodes-scene.ts";
+import "../../../../server/app/domains.ts";
 
 const latencyMs = 5;
 const name = "far";

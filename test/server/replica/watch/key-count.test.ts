@@ -15,6 +15,7 @@ import { SimDisk } from "../../../../lab/world/disk.ts";
 import { SeededRandom } from "../../../../lab/world/random.ts";
 import { KeyCountNote } from "../../../../storage/directory/key-count-note.ts";
 import { TestTime } from "../../../test-time.ts";
+import "../../../../server/app/domains.ts";
 
 class Scene {
   readonly time = new TestTime();

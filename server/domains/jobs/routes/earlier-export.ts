@@ -5,31 +5,28 @@
  * is rejected only if the export would be incomplete.
  */
 
-import type { RequestHead } from "../../api/http/answer.ts";
-import { jobOfKey } from "../jobs/state/job-rows.ts";
-import { streamRowsPrefix } from "../streams/state/stream-rows.ts";
-import { badRequest, type Failure } from "../../store/failure.ts";
-import type { Store } from "../../store/store.ts";
+import type { RequestHead } from "../../../api/http/answer.ts";
+import type { ListCheck, ListQuery } from "../../../api/operations/row-listing.ts";
+import { badRequest, type Failure } from "../../../store/failure.ts";
+import type { Store } from "../../../store/store.ts";
+import { streamRowsPrefix } from "../../streams/state/stream-rows.ts";
+import { jobOfKey } from "../state/job-rows.ts";
 
 const pageRows = 1_000;
 
-interface ListQuery {
-  readonly prefix?: string | undefined;
-  readonly cursor?: string | undefined;
-  readonly limit?: number | undefined;
-  readonly revision?: number | undefined;
-}
-
 const ofExport: ReadonlySet<string> = new Set(["prefix", "cursor", "limit", "revision"]);
 
-export const mayBeEarlierExport = (query: ListQuery, { headers }: RequestHead): boolean =>
+export const refusalOfEarlierExport: ListCheck = (store, query, head) =>
+  mayBeEarlierExport(query, head) ? incompleteExport(store, query) : null;
+
+const mayBeEarlierExport = (query: ListQuery, { headers }: RequestHead): boolean =>
   query.limit === pageRows &&
   !headers.has("accept") &&
   !headers.has("user-agent") &&
   Object.entries(query).every(([name, value]) => value === undefined || ofExport.has(name));
 
 /** Null if the page leaves out nothing. */
-export async function incompleteExport(
+async function incompleteExport(
   store: Pick<Store, "list">,
   { prefix = "", cursor, revision }: ListQuery,
 ): Promise<Failure | null> {
