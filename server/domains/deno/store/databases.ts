@@ -31,22 +31,25 @@ import { prefixRange } from "../../../state/commands/key-range.ts";
 import type { Row } from "../../../state/commands/row.ts";
 import { assert } from "../../../base/assert.ts";
 import type { Clock } from "../../../ports.ts";
-import type {
-  AtomicWrite,
-  DenoPort,
-  DenoWriteOptions,
-  Mutation,
-  ReadRange,
-  WatchedStates,
+import {
+  encodings,
+  type AtomicWrite,
+  type DenoPort,
+  type DenoWriteOptions,
+  type Mutation,
+  type ReadRange,
+  type WatchedStates,
 } from "./deno-port.ts";
 import { badRequest, notApplied, type Failure, type Result } from "../../../store/failure.ts";
 import type { WriteOptions } from "../../../store/options.ts";
 import { lacksResponseRoom } from "../../../budget/response-budget.ts";
 
-import { encodings, readMessage } from "./messages.ts";
+import type * as messages from "./messages.ts";
 import { delay } from "../../../base/delay.ts";
 import type { AnswerOfQuery } from "../../../replica/requests/metered-reads.ts";
 import type { ReplicaAccess } from "../../../api/access/replica-access.ts";
+
+type ReadMessage = typeof messages.readMessage;
 
 type Ranges = { readonly ranges: readonly (readonly Row[])[] };
 
@@ -71,8 +74,11 @@ const tooMany = (what: string, count: number, max: number): Failure =>
 export class DenoDatabases implements DenoPort {
   readonly #replica: ReplicaAccess;
   readonly #clock: Clock;
+  readonly #readMessage: ReadMessage;
 
-  constructor(replica: ReplicaAccess) {
+  /** `port.ts` loads this file with `require`, so it cannot import `messages.ts`, which awaits a module. */
+  constructor(replica: ReplicaAccess, readMessage: ReadMessage) {
+    this.#readMessage = readMessage;
     this.#replica = replica;
     this.#clock = replica.clock;
   }
@@ -82,7 +88,7 @@ export class DenoDatabases implements DenoPort {
     write: AtomicWrite,
     { usesDates = false, ...options }: DenoWriteOptions = {},
   ): Promise<Result<{ readonly result: DenoWriteResult }>> {
-    const command = commandOf(database, write, { wallMs: this.#clock.wallMs(), usesDates });
+    const command = commandOf(database, write, this.#contextOf(usesDates));
     if ("ok" in command) return command;
     return this.#held(async () => {
       const written = await this.#write(command, options);
@@ -99,7 +105,7 @@ export class DenoDatabases implements DenoPort {
     if (writes.length > max) return notApplied(tooMany("writes", writes.length, max));
     const commands: DenoWriteCommand[] = [];
     for (const write of writes) {
-      const command = commandOf(database, write, { wallMs: this.#clock.wallMs(), usesDates });
+      const command = commandOf(database, write, this.#contextOf(usesDates));
       if ("ok" in command) return notApplied(command);
       commands.push(command);
     }
@@ -107,6 +113,10 @@ export class DenoDatabases implements DenoPort {
       this.#write({ ...command, link }, once),
     );
     return written.ok ? { ok: true, results: written.results as DenoWriteResult[] } : written;
+  }
+
+  #contextOf(usesDates: boolean): WriteContext {
+    return { wallMs: this.#clock.wallMs(), usesDates, readMessage: this.#readMessage };
   }
 
   async #write(command: DenoWriteCommand, options: WriteOptions) {
@@ -236,8 +246,9 @@ function rowsIn(answer: QueryResult): readonly Row[] {
 
 // ------------------------------------------------------------------ writes
 
-/** How the times of a message become deadlines. */
-interface Timing {
+/** Besides a write, its command depends on these. `usesDates`: how its times become deadlines. */
+interface WriteContext {
+  readonly readMessage: ReadMessage;
   readonly wallMs: number;
   readonly usesDates: boolean;
 }
@@ -245,7 +256,7 @@ interface Timing {
 function commandOf(
   database: string,
   { checks, mutations, enqueues }: AtomicWrite,
-  timing: Timing,
+  context: WriteContext,
 ): DenoWriteCommand | Failure {
   if (checks.length > denoChecksMax) return tooMany("checks", checks.length, denoChecksMax);
   const mutationCount = mutations.length + enqueues.length;
@@ -264,13 +275,13 @@ function commandOf(
     const wrong = keyProblem(mutation.key);
     if (wrong !== null) return wrong;
     bytes += mutation.key.byteLength + (mutation.value?.data.byteLength ?? 0);
-    const made = mutationOf(mutation, timing);
+    const made = mutationOf(mutation, context);
     if ("ok" in made) return made;
     command.mutations.push(made);
   }
   for (const message of enqueues) {
     bytes += message.byteLength;
-    const made = enqueueOf(message, timing.wallMs);
+    const made = enqueueOf(message, context);
     if ("ok" in made) return made;
     command.mutations.push(made);
   }
@@ -304,14 +315,14 @@ function revisionOf(versionstamp: Uint8Array): number {
 /** The position is the number in the message. */
 const kinds = [null, "set", "delete", "sum", "max", "min", null, null, null, "setStamped"] as const;
 
-function mutationOf(given: Mutation, timing: Timing): DenoMutation | Failure {
+function mutationOf(given: Mutation, context: WriteContext): DenoMutation | Failure {
   const op = kinds[given.mutationType] ?? null;
   const key = byteText(given.key);
   if (op === null) return rejected(`there is no mutation of type ${given.mutationType}`);
   if (op === "delete") return { op, key };
   const value = valueOf(given.value);
   if ("ok" in value) return value;
-  const deadline = deadlineOf(Number(given.expireAtMs), timing);
+  const deadline = deadlineOf(Number(given.expireAtMs), context);
   if (op !== "sum") return { op, key, value, ...deadline };
   return {
     op,
@@ -324,14 +335,17 @@ function mutationOf(given: Mutation, timing: Timing): DenoMutation | Failure {
   };
 }
 
-function deadlineOf(atMs: number, { wallMs, usesDates }: Timing): DenoDeadline {
+function deadlineOf(atMs: number, { wallMs, usesDates }: WriteContext): DenoDeadline {
   if (atMs <= 0) return { ttlMs: null };
   if (usesDates)
     return { ttlMs: null, expiresAtMs: Math.min(dateMsMax, Math.max(dateMsMin, atMs)) };
   return { ttlMs: Math.min(ttlMsMax, Math.max(1, atMs - Math.floor(wallMs))) };
 }
 
-function enqueueOf(message: Uint8Array, wallMs: number): DenoMutation | Failure {
+function enqueueOf(
+  message: Uint8Array,
+  { wallMs, readMessage }: WriteContext,
+): DenoMutation | Failure {
   const enqueue = readMessage("Enqueue", message);
   if (enqueue === null) return rejected("a value for the queue is not a message Enqueue");
   const { payload, deadlineMs } = enqueue;

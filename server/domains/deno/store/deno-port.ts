@@ -74,6 +74,9 @@ export interface AtomicWrite {
   readonly enqueues: readonly Uint8Array[];
 }
 
+/** The content types of values. The position is the number in the message. */
+export const encodings = [undefined, null, "u64", "bytes"] as const;
+
 export interface Mutation {
   readonly key: Uint8Array;
   readonly value?: { readonly data: Uint8Array; readonly encoding: number };

@@ -1,7 +1,7 @@
 /** The messages of KV Connect, the protocol of Deno KV's clients. `protobuf.ts` encodes them. */
 
 import type { Row } from "../../../state/commands/row.ts";
-import type { AtomicWrite, ReadRange } from "./deno-port.ts";
+import { encodings, type AtomicWrite, type ReadRange } from "./deno-port.ts";
 import type * as protobuf from "./protobuf.ts";
 
 /** The messages that a client sends. */
@@ -12,9 +12,6 @@ interface Asked {
   readonly Enqueue: { readonly payload: Uint8Array; readonly deadlineMs: bigint };
   readonly Watch: { readonly keys: readonly { readonly key: Uint8Array }[] };
 }
-
-/** The content types of values. The position is the number in the message. */
-export const encodings = [undefined, null, "u64", "bytes"] as const;
 
 export const encodingNumber = (row: Pick<Row, "contentType">): number =>
   encodings.indexOf(row.contentType as (typeof encodings)[number]);

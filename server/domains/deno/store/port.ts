@@ -5,6 +5,7 @@ import { onRange } from "../../../api/access/needs.ts";
 import type { KeyAction } from "../../../api/access/rights.ts";
 import type * as databases from "./databases.ts";
 import { noDenoOnShards, type DenoPort } from "./deno-port.ts";
+import { readMessage } from "./messages.ts";
 
 declare module "../../../api/access/domain-ports.ts" {
   interface DomainPorts {
@@ -25,7 +26,7 @@ export const port: PortDeclaration<"deno"> = {
   name: "deno",
   create(replica) {
     const { DenoDatabases } = loaded ?? (require("./databases.ts") as typeof databases);
-    return new DenoDatabases(replica);
+    return new DenoDatabases(replica, readMessage);
   },
   methods: {
     write: { effect: "write", optionsAt: 2, needs: onDatabase("write"), onShard, catchesUp: true },
