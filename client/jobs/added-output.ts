@@ -1,7 +1,8 @@
 /** The option `output` of a new job. The nodes end that stream with the job (`server/domains/jobs/state/job-outputs.ts`). */
 
 import { checkSameClient, partsOfCommit, type Transaction } from "../keys/transaction.ts";
-import type { AddOptions, OutputOptions } from "../requests/new-job.ts";
+import type { OutputOptions } from "../requests/new-job.ts";
+import type { AddOptions } from "../wire/job-options.ts";
 import { partsOfStream, type Stream, type StreamParts } from "../streams/stream.ts";
 import { badArgument } from "../values/error.ts";
 

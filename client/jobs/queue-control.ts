@@ -1,6 +1,7 @@
 /** The state of a whole queue, its limits, and the retry of its failed jobs. */
 
-import { jobIdText, type JobId } from "../requests/new-job.ts";
+import { jobIdText } from "../requests/new-job.ts";
+import type { JobId } from "../wire/job-options.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { notOfNode } from "../requests/reply.ts";

@@ -1,11 +1,12 @@
 /** Schedules: the nodes add a job for each occurrence. They also check the times, because the client has no calendar. */
 
-import { newJobJson, type AddOptions } from "../requests/new-job.ts";
+import { newJobJson } from "../requests/new-job.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { notOfNode } from "../requests/reply.ts";
 import { bytesOfJson } from "../values/entry.ts";
 import { millisecondsOf, type Duration } from "../values/time.ts";
+import type { AnyJobOptions, JobOptionWith } from "../wire/job-options.ts";
 import type { JobCodecs, StoredJson } from "./job-codecs.ts";
 import type { QueueRequests } from "./queue-requests.ts";
 
@@ -29,7 +30,7 @@ export type ScheduleTimes = (
 };
 
 export interface ScheduleOptions
-  extends CallOptions, Omit<AddOptions, "id" | "idUntil" | "delay" | "at" | "keepId"> {
+  extends CallOptions, Pick<AnyJobOptions, JobOptionWith<{ isOfSchedules: true }>> {
   /** Whether each missed occurrence gets a job. By default, all missed occurrences together get one job. */
   readonly catchUp?: boolean;
 }

@@ -21,12 +21,8 @@
  */
 
 import { isBytes } from "../wire/realms.ts";
-import {
-  newJobJson,
-  type AddOptions,
-  type GroupOptions,
-  type NewJobJson,
-} from "../requests/new-job.ts";
+import { newJobJson, type NewJobJson } from "../requests/new-job.ts";
+import type { AddOptions, GroupOptions } from "../wire/job-options.ts";
 import { base64Of, type Value } from "../values/bytes.ts";
 import type { JoinedTransaction, ResultList, Results } from "./joined-transaction.ts";
 import { lifetimeJson, type Lifetime } from "./lifetime.ts";

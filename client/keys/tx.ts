@@ -1,6 +1,7 @@
 /** The argument of a transaction's function. It reads through `tx-reads.ts`, and collects the writes for the commit. */
 
-import type { AddOptions, GroupOptions, OutputOptions } from "../requests/new-job.ts";
+import type { OutputOptions } from "../requests/new-job.ts";
+import type { AddOptions, GroupOptions } from "../wire/job-options.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { bytesOf } from "../values/bytes.ts";
 import type { ExpiryDate } from "../values/date.ts";

@@ -24,7 +24,7 @@
 
 import { stringifyJson } from "../wire/users-json.ts";
 import type { AnyOperation, Condition, Operation, Transaction } from "../keys/transaction.ts";
-import type { AddOptions, GroupOptions } from "../requests/new-job.ts";
+import type { AddOptions, GroupOptions } from "../wire/job-options.ts";
 import type { CallOptions } from "../requests/options.ts";
 import type { Entry } from "../values/entry.ts";
 import { objectIn } from "../values/error.ts";

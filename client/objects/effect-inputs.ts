@@ -4,13 +4,13 @@
  */
 
 import { parseJson } from "../wire/users-json.ts";
-import type { AddOptions } from "../requests/new-job.ts";
 import { namesOf } from "../requests/option-names.ts";
 import { KvError } from "../values/error.ts";
 import { shardKeyOfPrefix, type ShardLayout } from "../wire/shard-key.ts";
 import { livesMsMax, pauseMsOf, type Duration } from "../values/time.ts";
 import { callError } from "./call-error.ts";
 import { argumentsJson, checkedArguments } from "./checked-arguments.ts";
+import { jobOptionTable, type AnyJobOptions } from "../wire/job-options.ts";
 import { checkedJobOptions } from "./job-options.ts";
 import type { AnyKind } from "./kind.ts";
 import { idProblem, kindForm, methodForm } from "./object-id.ts";
@@ -25,7 +25,7 @@ const argumentBytesMax = 65_536;
 const jobValueBytesMax = 262_144;
 /** The nodes refuse longer names of queues, and more pauses. */
 const queueBytesMax = 1_024;
-const jobPausesMax = 64;
+const jobPausesMax = jobOptionTable.retry.lengthMax;
 
 const timeForm = 'use { delay: "10m" } or { at: self.now + 600_000 }';
 
@@ -145,7 +145,7 @@ export class EffectInputs {
   jobOptions(
     { queue, value }: { readonly queue: string; readonly value: string },
     options: unknown,
-  ): { delayMs: number; retryMs: number[] | undefined; others: AddOptions } {
+  ): { delayMs: number; retryMs: number[] | undefined; others: AnyJobOptions } {
     // A method has no client, and so no stream.
     const names = namesOf("jobs.add").filter((name) => name !== "output");
     const { delay, retry, ...given } = this.options(options, names);

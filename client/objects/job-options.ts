@@ -3,81 +3,92 @@
  * batch, or a delivery long after the method has returned.
  */
 
-import { newJobJson, type AddOptions, type GroupOptions } from "../requests/new-job.ts";
+import { newJobJson } from "../requests/new-job.ts";
 import { badArgument } from "../values/error.ts";
-import { livesMsMax, pauseMsOf } from "../values/time.ts";
+import { livesMsMax, pauseMsOf, type Duration } from "../values/time.ts";
+import {
+  atMsMax,
+  atMsMin,
+  jobNameBytesMax,
+  jobOptionsInOrder,
+  jobOptionTable,
+  type AnyJobOptions,
+  type JobOption,
+  type JobOptionName,
+} from "../wire/job-options.ts";
 import { bytesBeyond, fitsInKey } from "./stored-size.ts";
 
-const idBytesMax = 256;
-const priorityMax = 100;
-const groupMaxMax = 10_000;
 const keyBytesMax = 2_048;
-const failedKeysMax = 16;
+const failedKeysMax = jobOptionTable.keysIfFailed.lengthMax;
 const failedBytesMax = 1 << 20;
-const [atMsMin, atMsMax] = [1e11, Date.UTC(5_000, 0)];
 
-type JobOptions = AddOptions & GroupOptions;
+const checkedOptions = jobOptionsInOrder("priority", "at", "contentType", "keepId", "keepResult");
 
 /** Returns a copy that JSON can hold, without the options that are not set. Throws `bad_request`. */
-export function checkedJobOptions(queue: string, value: string, given: JobOptions): JobOptions {
+export function checkedJobOptions(
+  queue: string,
+  value: string,
+  given: AnyJobOptions,
+): AnyJobOptions {
   const fields = Object.entries({ ...newJobJson("", given), value: undefined });
-  const options: JobOptions = Object.fromEntries(
+  const options: AnyJobOptions = Object.fromEntries(
     fields.filter(([, each]) => (each ?? null) !== null),
   );
-  const { priority = 0, at = atMsMin, contentType, keysIfFailed } = options;
-  check(
-    Number.isInteger(priority) && Math.abs(priority) <= priorityMax,
-    "priority",
-    `is a whole number from -${priorityMax} to ${priorityMax}`,
-  );
-  check(
-    Number(at) >= atMsMin && Number(at) <= atMsMax,
-    "at",
-    "is a Date, or a number of milliseconds since 1970, before the year 5000",
-  );
-  const isType = typeof contentType === "string" && /^[ -~]{1,255}$/.test(contentType);
-  check(
-    contentType === undefined || isType,
-    "contentType",
-    "has 1 to 255 printable ASCII characters",
-  );
-  for (const name of ["keepId", "keepResult"] as const)
-    check(
-      pauseMsOf(options[name] ?? 0, name) <= livesMsMax,
-      name,
-      "is too long; use at most 3650d",
-    );
-  checkId(options);
-  checkJobGroup(options);
+  for (const option of checkedOptions) {
+    const { name } = option;
+    if (options[name] !== undefined) checkForm(option, options[name]);
+    if (name === "idUntil") checkId(options);
+    if (name === "group") checkJobGroup(options);
+  }
+  const { keysIfFailed } = options;
   return keysIfFailed === undefined
     ? options
     : { ...options, keysIfFailed: failedKeys(queue, value, keysIfFailed) };
 }
 
-const isId = (id: unknown): boolean => fitsInKey(id, idBytesMax) && !/\p{Cc}/u.test(id);
-const idForm = `has 1 to ${idBytesMax} bytes without control characters`;
-
-function checkJobGroup({ group, groupMax, at, priority }: JobOptions): void {
-  check(group === undefined || isId(group), "group", idForm);
-  check(
-    group === undefined || (at === undefined && !priority),
-    "group",
-    "allows neither `at` nor a `priority`",
-  );
-  if (groupMax === undefined) return;
-  check(group !== undefined, "groupMax", "needs a `group`");
-  check(
-    Number.isInteger(groupMax) && groupMax >= 1 && groupMax <= groupMaxMax,
-    "groupMax",
-    `is a whole number from 1 to ${groupMaxMax}`,
-  );
+function checkForm(option: JobOption, json: unknown): void {
+  const { name } = option;
+  switch (option.kind) {
+    case "count": {
+      const { min, max } = option;
+      const fits = Number.isInteger(json) && Number(json) >= min && Number(json) <= max;
+      return check(fits, name, `is a whole number from ${min} to ${max}`);
+    }
+    case "date": {
+      const rule = "is a Date, or a number of milliseconds since 1970, before the year 5000";
+      return check(Number(json) >= atMsMin && Number(json) <= atMsMax, name, rule);
+    }
+    case "contentType": {
+      const isType = typeof json === "string" && /^[ -~]{1,255}$/.test(json);
+      return check(isType, name, "has 1 to 255 printable ASCII characters");
+    }
+    case "pause":
+    case "duration": {
+      const fits = pauseMsOf(json as Duration, name) <= livesMsMax;
+      return check(fits, name, "is too long; use at most 3650d");
+    }
+    case "name": {
+      const isName = fitsInKey(json, jobNameBytesMax) && !/\p{Cc}/u.test(json);
+      return check(isName, name, `has 1 to ${jobNameBytesMax} bytes without control characters`);
+    }
+    case "choice": {
+      const rule = `is ${option.choices.map((each) => `"${each}"`).join(" or ")}`;
+      return check(option.choices.includes(json as string), name, rule);
+    }
+    // `failedKeys` checks the keys, and `effect-inputs.ts` checks the pauses.
+    case "keys":
+    case "pauses":
+  }
 }
 
-function checkId({ id, idUntil, keepId = 0 }: AddOptions): void {
-  check(id === undefined || isId(id), "id", idForm);
-  if (idUntil === undefined) return;
-  check(["taken", "ended"].includes(idUntil), "idUntil", 'is "taken" or "ended"');
-  check(isId(id) && keepId === 0, "idUntil", "needs an `id`, and no `keepId`");
+function checkJobGroup({ group, groupMax, at, priority }: AnyJobOptions): void {
+  if (group === undefined) check(groupMax === undefined, "groupMax", "needs a `group`");
+  else check(at === undefined && !priority, "group", "allows neither `at` nor a `priority`");
+}
+
+function checkId({ id, idUntil, keepId = 0 }: AnyJobOptions): void {
+  if (idUntil !== undefined)
+    check(id !== undefined && keepId === 0, "idUntil", "needs an `id`, and no `keepId`");
 }
 
 function failedKeys(queue: string, value: string, given: unknown): string[] {
@@ -97,6 +108,6 @@ function failedKeys(queue: string, value: string, given: unknown): string[] {
   return keys;
 }
 
-function check(holds: boolean, name: keyof JobOptions, rule: string): void {
+function check(holds: boolean, name: JobOptionName, rule: string): void {
   if (!holds) throw badArgument(`\`${name}\` ${rule}`, name);
 }

@@ -3,6 +3,8 @@
  * So a deletion rejects a new option of a listing, until it obeys that option.
  */
 
+import { jobOptionsInOrder, type JobOption } from "../wire/job-options.ts";
+
 const call = ["signal"] as const;
 const write = [...call, "idempotencyKey"] as const;
 const read = [...call, "level", "minRevision", "maxStale"] as const;
@@ -20,7 +22,6 @@ const list = [
 ] as const;
 const watched = [...range, ...call, "key", "since", "prev"] as const;
 const waiting = [...call, "ttl", "wait"] as const;
-const ofJob = ["retry", "keysIfFailed", "contentType", "priority", "keepResult"] as const;
 const jobGroupNames = ["group", "groupMax"] as const;
 const indexQuery = [...read, "equals", "start", "end", "startsWith"] as const;
 const indexList = [...indexQuery, "reverse", "limit", "cursor", "once"] as const;
@@ -29,6 +30,15 @@ const timesOfSeries = ["from", "to"] as const;
 
 const without = <Name extends string>(names: readonly Name[], others: readonly string[]): Name[] =>
   names.filter((name) => !others.includes(name));
+
+/** Errors list the options of a job in this order. */
+const jobOptions = jobOptionsInOrder(
+  ...(["delay", "retry", "keysIfFailed", "contentType", "priority", "keepResult"] as const),
+  ...(["id", "at", "keepId"] as const),
+);
+
+const jobNames = (applies: (option: JobOption) => boolean = () => true) =>
+  jobOptions.filter(applies).map(({ name }) => name);
 
 /** The options of `list` that decide which keys it shows. A new option of `list` is one of them, unless it is excluded here. */
 export const selectingNames = without(list, [...read, "oneInstant"]);
@@ -148,17 +158,7 @@ export const checkedMethods = {
     "shardDepth",
   ]),
   "cluster.compact": writes(call),
-  "jobs.add": writes([
-    "delay",
-    ...ofJob,
-    "id",
-    "at",
-    "keepId",
-    "idUntil",
-    "output",
-    ...jobGroupNames,
-    ...call,
-  ]),
+  "jobs.add": writes([...without(jobNames(), jobGroupNames), "output", ...jobGroupNames, ...call]),
   "jobs.take": writes(waiting),
   "jobs.cancel": writes([...call, "running", "finished", "children"]),
   "jobs.retryFailed": guarded(writes([...call, "id"]), { id: [] }),
@@ -168,19 +168,13 @@ export const checkedMethods = {
   "jobs.limit": writes(call),
   "jobs.concurrency": writes(call),
   "the rate of jobs.limit": writes(["max", "per"]),
-  "jobs.schedule": writes([...call, ...ofJob, "catchUp"]),
+  "jobs.schedule": writes([...call, ...jobNames((each) => each.isOfSchedules === true), "catchUp"]),
   "the times of jobs.schedule": writes(["cron", "timeZone", "every", "overlap"]),
   "jobs.unschedule": writes(call),
   "jobs.signal": writes(call),
   "job.step": writes(["retry", "expect"]),
   "job.waitFor": reads(["timeout", "schema"]),
-  "job.children": writes([
-    "delay",
-    ...without(ofJob, ["keysIfFailed"]),
-    "at",
-    "keepId",
-    ...jobGroupNames,
-  ]),
+  "job.children": writes(jobNames((each) => !each.isNotOfChildren)),
   "job.giveBack": writes(["delay", "tried", "error"]),
   "job.finish": writes(["result"]),
   "job.commit": writes([...call, "result"]),

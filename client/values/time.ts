@@ -1,13 +1,10 @@
 /** Durations, timers and clocks that behave alike on every runtime. */
 
+import type { Duration } from "../wire/duration.ts";
 import { onAbort } from "./abort-listeners.ts";
 import { badArgument, type Outcome } from "./error.ts";
 
-/**
- * A number of milliseconds, or text with a unit: `500ms`, `30s`, `5m`, `2h`, `7d`. In the HTTP interface, a number
- * without a unit is seconds.
- */
-export type Duration = number | string;
+export type { Duration };
 
 const units: Readonly<Record<string, number>> = {
   ms: 1,

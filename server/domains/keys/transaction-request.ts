@@ -9,6 +9,7 @@ import type {
   RequestedTransaction,
 } from "../../api/operations/requested-transaction.ts";
 import { AssertionError, unreachable } from "../../base/assert.ts";
+import { jobJsonOf } from "../jobs/store/job-fields.ts";
 import { streamOperationJson } from "../streams/store/stream-json.ts";
 import { listConditionJson } from "../../store/format/list-condition.ts";
 import { afterEveryKey } from "../../state/commands/key-range.ts";
@@ -60,29 +61,8 @@ export function operationJson(operation: RequestedOperation): object {
       const lasts = { ttl, expiresAt, lease };
       return { op, key, valueBase64: inBase64(value), contentType: type, ...lasts };
     }
-    case "addJob": {
-      const { queue, value, contentType, delayMs, retryMs, keysIfFailed } = operation;
-      const job = { valueBase64: inBase64(value), contentType: contentType ?? undefined };
-      const times = { delay: `${delayMs}ms`, retry: retryMs.map((ms) => `${ms}ms`) };
-      const { id, idUntil, priority, atMs, keepIdMs, keepResultMs, group, groupMax } =
-        operation.options ?? {};
-      const at = atMs === undefined ? {} : { delay: undefined, at: new Date(atMs).toISOString() };
-      const kept = { idUntil, keepId: msText(keepIdMs), keepResult: msText(keepResultMs) };
-      return {
-        op,
-        queue,
-        ...job,
-        ...times,
-        keysIfFailed,
-        id,
-        priority,
-        ...at,
-        ...kept,
-        group,
-        groupMax,
-        traceparent: operation.traceparent,
-      };
-    }
+    case "addJob":
+      return { op, queue: operation.queue, ...jobJsonOf(operation) };
     case "finishJob": {
       const { queue, token, result } = operation;
       if (result === null) return { op, queue, token };

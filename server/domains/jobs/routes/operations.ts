@@ -10,7 +10,7 @@ import {
   pauseField,
   timeParameter,
 } from "../../../api/operations/common-fields.ts";
-import { newJobFields, newJobOf } from "../store/job-fields.ts";
+import { newJobFields, newJobFlags, newJobOf } from "../store/job-fields.ts";
 import type { HttpOperation, PathPrefix } from "../../../api/operations/operation.ts";
 import { defaultLimits } from "../../../limits.ts";
 import { badRequest } from "../../../store/failure.ts";
@@ -22,16 +22,7 @@ import { jobCounts } from "../store/job-port.ts";
 import { queueWithoutShardKey } from "../store/new-jobs.ts";
 import { jobBatchOperations } from "./batch-operations.ts";
 import { concurrencyCommand, controlOperations, retryCommand } from "./control-operations.ts";
-import {
-  contentFlags,
-  delayHelp,
-  jobLease,
-  ofQueue,
-  takenJob,
-  takenJobJson,
-  ttlHelp,
-  waitHelp,
-} from "../store/fields.ts";
+import { jobLease, ofQueue, takenJob, takenJobJson, ttlHelp, waitHelp } from "../store/fields.ts";
 import { keepJobHistory } from "./history-operation.ts";
 import { jobsOf } from "../store/job-queues.ts";
 import { lookupCommands } from "./lookup-commands.ts";
@@ -85,18 +76,7 @@ const addJob = operation({
     help: "Add a job",
     example: "job add mail 'to Ada'",
     words: ["queue", "value"],
-    flags: {
-      delay: delayHelp,
-      retry: contentFlags.retry,
-      id: "add no job if this id is taken",
-      priority: contentFlags.priority,
-      at: "the job can be taken from this date, such as 2027-01-31T12:00Z",
-      keepId: "the id stays taken for this time after the job has ended (default: 1d)",
-      keepResult: contentFlags.keepResult,
-      idUntil: "free the id when the job is taken, or has ended: taken or ended",
-      group: "groups take turns, and the jobs of a group are taken in their order",
-      groupMax: "start the job only while fewer than N earlier jobs of its group are unfinished",
-    },
+    flags: newJobFlags,
     reply(added, { id }) {
       if (!added.added) return reply("not added: the id is taken", added);
       const remark = id === undefined ? `id ${added.id}` : null;

@@ -4,7 +4,12 @@ import * as v from "valibot";
 import { jsonKind, writtenKind } from "../../../api/operations/answer-kinds.ts";
 import { operation, ownCommand } from "../../../api/operations/command.ts";
 import { booleanField, durationField } from "../../../api/operations/common-fields.ts";
-import { jobContentFields, jobNameField, newJobOf } from "../store/job-fields.ts";
+import {
+  jobNameField,
+  newJobOf,
+  scheduledJobFields,
+  scheduledJobFlags,
+} from "../store/job-fields.ts";
 import type { HttpOperation } from "../../../api/operations/operation.ts";
 import { sendOperation } from "../../../api/operations/sending.ts";
 import { badRequest, type Failure } from "../../../store/failure.ts";
@@ -21,7 +26,7 @@ import { counted } from "../../../store/format/counted.ts";
 import { nothing, reply } from "../../../store/format/reply-forms.ts";
 import { renderKey, renderLine } from "../../../store/format/terminal-text.ts";
 import { checkCron, type Timing } from "../store/calendar.ts";
-import { contentFlags, cursorField, nextCursor, ofQueue } from "../store/fields.ts";
+import { cursorField, nextCursor, ofQueue } from "../store/fields.ts";
 import { contentJson, contentProperties } from "../store/job-info.ts";
 import { contentText, dateText, periodText } from "./job-text.ts";
 import { accessTo } from "../store/queue-access.ts";
@@ -99,7 +104,7 @@ export const putSchedule = operation({
         booleanField,
         "If false, an occurrence waits until the last one has finished or failed. Default: true.",
       ),
-      ...jobContentFields,
+      ...scheduledJobFields,
     },
   },
   answer: writtenKind(
@@ -138,7 +143,7 @@ export const putSchedule = operation({
       every: "the time between two jobs",
       catchUp: "add a job for each missed time (default: one for all)",
       noOverlap: "add no job until the last one has ended",
-      ...contentFlags,
+      ...scheduledJobFlags,
     },
     check({ cron, every, timeZone }) {
       if ((cron === undefined) === (every === undefined))

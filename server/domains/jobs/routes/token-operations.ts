@@ -1,6 +1,7 @@
 /** Requests and commands that name a job by its token: they finish it, renew its lease, suspend it, or give it back. */
 
 import * as v from "valibot";
+import { jobOptionTable } from "../../../../client/wire/job-options.ts";
 import { waitNamesMax } from "../../../../client/wire/step-records.ts";
 import { writtenKind } from "../../../api/operations/answer-kinds.ts";
 import { operation, ownCommand } from "../../../api/operations/command.ts";
@@ -20,7 +21,7 @@ import {
   withTraits,
 } from "../../../store/field.ts";
 import { reply } from "../../../store/format/reply-forms.ts";
-import { delayHelp, jobLease, ofQueue, ttlHelp } from "../store/fields.ts";
+import { jobLease, ofQueue, ttlHelp } from "../store/fields.ts";
 import { jobsOf } from "../store/job-queues.ts";
 
 export const tokenOfJob = withTraits(
@@ -213,7 +214,11 @@ export const backCommand = ownCommand({
     untried: v.optional(booleanField),
   },
   words: ["queue", "token"],
-  flags: { delay: delayHelp, error: errorHelp, untried: "postpone the job without using a try" },
+  flags: {
+    delay: jobOptionTable.delay.help,
+    error: errorHelp,
+    untried: "postpone the job without using a try",
+  },
   isWrite: true,
   async run(store, { untried, ...values }, signal) {
     const tried = untried === true ? false : undefined;

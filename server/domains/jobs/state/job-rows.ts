@@ -33,6 +33,7 @@
  * timer.
  */
 
+import { jobOptionTable } from "../../../../client/wire/job-options.ts";
 import type { KeyRange } from "../../../state/commands/key-range.ts";
 import type { Row } from "../../../state/commands/row.ts";
 
@@ -128,7 +129,7 @@ export const retryMsDefault: readonly number[] = [100, 1_000, 5_000, 30_000, 60_
 /** How long a taker has a job if it names no other time. */
 export const jobLeaseMsDefault = 30_000;
 /** Maximum number of pauses between the tries of a job. */
-export const retriesMax = 64;
+export const retriesMax: number = jobOptionTable.retry.lengthMax;
 
 /** Enough digits for every log time. With a fixed length, the keys are in the order of the times. */
 const timeDigits = 14;
@@ -140,7 +141,7 @@ export const ordinalMax = 10 ** timeDigits - 1;
 export const neverMs = 10 ** timeDigits - 1;
 
 /** Priorities are whole numbers from its negative to it. One step may look at the first job of each. */
-export const priorityMax = 100;
+export const priorityMax: number = jobOptionTable.priority.max;
 
 export const scheduleLane = "_s.";
 

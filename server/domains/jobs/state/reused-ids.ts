@@ -11,6 +11,7 @@
  */
 
 import { createHash } from "node:crypto";
+import type { JobOptionTable } from "../../../../client/wire/job-options.ts";
 import { failedQueue, jobValueKey } from "./job-rows.ts";
 import { prefixRange, type KeyRange } from "../../../state/commands/key-range.ts";
 import type { Job } from "./job-record.ts";
@@ -18,8 +19,7 @@ import { hasBegun, jobStateIn } from "./job-state.ts";
 import type { JobReader } from "./stored-jobs.ts";
 import { ScanEffort, type RowReader } from "../../../state/rows/rows.ts";
 
-export const idEnds = ["taken", "ended"] as const;
-export type IdUntil = (typeof idEnds)[number];
+export type IdUntil = JobOptionTable["idUntil"]["choices"][number];
 
 const stemLength = 27;
 const numberDigits = 12;

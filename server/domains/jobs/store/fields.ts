@@ -26,15 +26,7 @@ const queueName = withTraits(
 
 export const ofQueue = { queue: queueName };
 
-/** The help of the flags that jobs and schedules have. */
-export const contentFlags = {
-  retry: "the pauses between the tries, such as 1s,10s,1m",
-  priority: "due jobs with a higher priority are taken first (-100 to 100, default: 0)",
-  keepResult: "keep the result for this time",
-};
-
 export const ttlHelp = `the job returns after this time (default: ${jobLeaseMsDefault / 1_000}s)`;
-export const delayHelp = "the job can be taken after this time";
 export const waitHelp = "maximum time to wait for a job, or for its end (default: 0)";
 
 /** The place at which a listing continues. */

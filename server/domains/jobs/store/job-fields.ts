@@ -1,23 +1,35 @@
-/** The fields of a new job in a request. Both the routes of jobs and transactions have them. */
+/** The fields of a new job in a request, and its flags. They follow from the table in `client/wire/job-options.ts`. */
 
 import { Buffer } from "node:buffer";
 import * as v from "valibot";
+import {
+  atMsMax,
+  atMsMin,
+  jobNameBytesMax,
+  jobOptionsInOrder,
+  type JobOption,
+  type JobOptionName,
+  type JobOptionTable,
+  type JobOptionWith,
+} from "../../../../client/wire/job-options.ts";
 import { traceparentForm } from "../../../../client/wire/traceparent.ts";
-import { isOfQueue, priorityMax, retriesMax, retryMsDefault } from "../state/job-rows.ts";
+import { isOfQueue, retryMsDefault } from "../state/job-rows.ts";
 import { valueBytesMax } from "../../../state/commands/row.ts";
-import { idEnds } from "../state/reused-ids.ts";
+import { unreachable } from "../../../base/assert.ts";
 import { badRequest, invalidValue, type Failure } from "../../../store/failure.ts";
 import {
   countField,
   optionalField,
   parsedBy,
   withTraits,
+  type Field,
   type ValuesOf,
 } from "../../../store/field.ts";
 import { parsePause, pauseForm } from "../../../store/format/duration.ts";
 import { dateForm } from "../../../store/format/deadline.ts";
 import { parseTimePoint } from "../../../store/format/time-point.ts";
-import type { NewJob } from "./job-port.ts";
+import type { FurtherName, NewJob, OptionValue } from "./job-port.ts";
+import { heldNameOf } from "./new-jobs.ts";
 import {
   contentTypeField,
   durationField,
@@ -28,25 +40,19 @@ import {
   valueField,
 } from "../../../api/operations/common-fields.ts";
 
-const pauses = withTraits(
-  listField(timeField(parsePause, `a JSON array; each element is ${pauseForm}`), retriesMax),
-  {
-    label: "LIST",
-    wordForm: "times with commas, such as 1s,10s,1m",
-    fromText: (text) => text.split(","),
-    toWire: (list) => list.map((ms) => `${ms}ms`),
-  },
-);
+const pausesField = (lengthMax: number) =>
+  withTraits(
+    listField(timeField(parsePause, `a JSON array; each element is ${pauseForm}`), lengthMax),
+    {
+      label: "LIST",
+      wordForm: "times with commas, such as 1s,10s,1m",
+      fromText: (text) => text.split(","),
+      toWire: (list) => list.map((ms) => `${ms}ms`),
+    },
+  );
 
-/** Maximum number of keys that get the value of a failed job. */
-const failedKeysMax = 16;
-
-/** Maximum length of the id of a job in UTF-8. */
-export const jobIdBytesMax = 256;
 /** The id that a program has chosen stays taken for this time after the end of its job. */
 const keepIdMsDefault = 86_400_000;
-const groupMaxMax = 10_000;
-export const atMsMax = Date.UTC(5_000, 0);
 
 /** An id, or the name of a schedule. */
 export const jobNameField = (bytesMax: number, label: string) =>
@@ -64,19 +70,16 @@ export const jobNameField = (bytesMax: number, label: string) =>
     { label, jsonSchema: { type: "string", minLength: 1, maxLength: bytesMax } },
   );
 
-export const jobIdField = jobNameField(jobIdBytesMax, "ID");
-export const jobGroupField = jobNameField(jobIdBytesMax, "NAME");
+export const jobIdField = jobNameField(jobNameBytesMax, "ID");
+export const jobGroupField = jobNameField(jobNameBytesMax, "NAME");
 
-const priorityField = withTraits(countField(-priorityMax, priorityMax), {
-  label: "N",
-  fromText: (text) => (/^-?\d{1,16}$/.test(text) ? Number(text) : text),
-});
+const signedText = (text: string) => (/^-?\d{1,16}$/.test(text) ? Number(text) : text);
 
 /** A number that is too small for milliseconds of this century is rejected, because its job would be due at once. */
 function wallTimeOf(input: string | number): number | null {
   const text = String(input);
   const ms = parseTimePoint(text) ?? 0;
-  return ms >= (/^\d+$/.test(text) ? 1e11 : 1) && ms <= atMsMax ? ms : null;
+  return ms >= (/^\d+$/.test(text) ? atMsMin : 1) && ms <= atMsMax ? ms : null;
 }
 
 export const wallTimeField = withTraits(
@@ -88,49 +91,73 @@ export const wallTimeField = withTraits(
   },
 );
 
-/** The fields that a schedule has too. */
-export const jobContentFields = {
+function fieldOfForm(option: JobOption): Field {
+  switch (option.kind) {
+    case "contentType":
+      return contentTypeField;
+    case "pause":
+      return pauseField;
+    case "duration":
+      return durationField;
+    case "date":
+      return wallTimeField;
+    case "pauses":
+      return pausesField(option.lengthMax);
+    case "keys":
+      return withTraits(listField(v.unknown(), option.lengthMax), {
+        jsonSchema: { type: "array", items: { type: "string" } },
+      });
+    case "name":
+      return jobNameField(jobNameBytesMax, option.label);
+    case "choice": {
+      const { choices, label } = option;
+      return withTraits(v.picklist(choices, choices.join(" or ")), { label });
+    }
+    case "count": {
+      const { min, max } = option;
+      const traits = { label: "N", ...(min < 0 && { fromText: signedText }) };
+      return withTraits(countField(min, max), traits);
+    }
+    default:
+      return unreachable(option);
+  }
+}
+
+function fieldOf(option: JobOption): Field {
+  const field = fieldOfForm(option);
+  if (option.description !== undefined) return optionalField(field, option.description);
+  return "lengthMax" in option ? v.nullish(field) : v.optional(field);
+}
+
+type OptionFields = {
+  readonly [Name in FurtherName]: Field<OptionValue<JobOptionTable[Name]> | undefined>;
+} & {
+  readonly contentType: Field<string | undefined>;
+  readonly delay: Field<number | undefined>;
+  readonly retry: Field<number[] | null | undefined>;
+  readonly keysIfFailed: Field<unknown[] | null | undefined>;
+};
+
+const fieldsOf = <Name extends JobOptionName>(options: readonly JobOption[]) =>
+  Object.fromEntries(options.map((each) => [each.name, fieldOf(each)])) as Pick<OptionFields, Name>;
+
+const flagsOf = (options: readonly JobOption[]): Readonly<Record<string, string>> =>
+  Object.fromEntries(options.flatMap(({ name, help }) => (help ? [[name, help]] : [])));
+
+const allOptions = jobOptionsInOrder();
+const ofSchedules = allOptions.filter(({ isOfSchedules }) => isOfSchedules);
+
+export const newJobFlags = flagsOf(allOptions);
+export const scheduledJobFlags = flagsOf(ofSchedules);
+
+export const scheduledJobFields = {
   value: valueField,
-  contentType: v.optional(contentTypeField),
-  retry: v.nullish(pauses),
-  keysIfFailed: v.nullish(
-    withTraits(listField(v.unknown(), failedKeysMax), {
-      jsonSchema: { type: "array", items: { type: "string" } },
-    }),
-  ),
-  priority: optionalField(
-    priorityField,
-    "Due jobs with a higher priority are taken first. Default: 0.",
-  ),
-  keepResult: optionalField(durationField, "The result of the job is kept for this time."),
+  ...fieldsOf<JobOptionWith<{ isOfSchedules: true }>>(ofSchedules),
 };
 
 export const newJobFields = {
-  value: jobContentFields.value,
-  contentType: jobContentFields.contentType,
-  delay: v.optional(pauseField),
-  retry: jobContentFields.retry,
-  keysIfFailed: jobContentFields.keysIfFailed,
-  id: optionalField(jobIdField, "If the id is taken, no job is added."),
-  priority: jobContentFields.priority,
-  at: optionalField(wallTimeField, "The wall time at which the job is due, in place of `delay`."),
-  keepId: optionalField(
-    pauseField,
-    "The id stays taken for this time after the job has ended. Default with `id`: 1d.",
-  ),
-  keepResult: jobContentFields.keepResult,
-  idUntil: optionalField(
-    withTraits(v.picklist(idEnds, idEnds.join(" or ")), { label: "EVENT" }),
-    "The id is free again when a worker has `taken` the job, or when the job has `ended`, also by a failure.",
-  ),
-  group: optionalField(
-    jobGroupField,
-    "The groups of a queue take turns, and the jobs of a group are taken in the order of adding. Not with `delay`, `at` or `priority`.",
-  ),
-  groupMax: optionalField(
-    withTraits(countField(1, groupMaxMax), { label: "N" }),
-    "The job starts only while fewer earlier jobs of its group are unfinished. With 1, they run one after the other.",
-  ),
+  value: valueField,
+  ...fieldsOf<JobOptionName>(allOptions),
   traceparent: optionalField(
     parsedBy(
       v.string(),
@@ -140,6 +167,11 @@ export const newJobFields = {
     "The span that adds the job, in the form of W3C Trace Context. Workers get it with the job.",
   ),
 };
+
+/** The options of `NewJob.options`, in their order in the JSON of a transaction. */
+const furtherOptions = jobOptionsInOrder("id", "priority", "at", "idUntil")
+  .filter(({ isBasic }) => !isBasic)
+  .map((option) => ({ name: option.name, kind: option.kind, heldName: heldNameOf(option) }));
 
 /** A group has one order, so no option may give a job another place. */
 function jobGroupProblem(
@@ -161,7 +193,7 @@ function jobGroupProblem(
 /** Checks the fields of a job against each other. `prefix` leads to them within the body, such as `jobs[2].`. */
 export function newJobOf(
   queue: string,
-  fields: ValuesOf<typeof jobContentFields> & Partial<ValuesOf<typeof newJobFields>>,
+  fields: ValuesOf<typeof scheduledJobFields> & Partial<ValuesOf<typeof newJobFields>>,
   prefix = "",
 ): NewJob | Failure {
   const { value, contentType, delay, retry, keysIfFailed, at } = fields;
@@ -171,7 +203,7 @@ export function newJobOf(
   }
   const problem = jobGroupProblem(fields, prefix);
   if (problem !== null) return problem;
-  const { id, idUntil, priority, keepResult, group, groupMax } = fields;
+  const { id, idUntil } = fields;
   if (idUntil !== undefined && (id === undefined || (fields.keepId ?? 0) > 0)) {
     const advice = id === undefined ? "give an `id` too" : "leave out `keepId`";
     return badRequest(
@@ -195,19 +227,33 @@ export function newJobOf(
   const plain = { value, contentType: contentType ?? null, delayMs, retryMs, keysIfFailed: keys };
   const { traceparent } = fields;
   const job = traceparent === undefined ? plain : { ...plain, traceparent };
-  const { keepId = id === undefined || idUntil ? undefined : keepIdMsDefault } = fields;
-  if ((id ?? at ?? keepId ?? keepResult ?? group) === undefined && !priority) return job;
-  return {
-    ...job,
-    options: {
-      id,
-      idUntil,
-      priority,
-      atMs: at,
-      keepIdMs: keepId,
-      keepResultMs: keepResult,
-      group,
-      groupMax,
-    },
+  const options: Record<string, unknown> = {};
+  let isPlain = true;
+  for (const { name, heldName } of furtherOptions) {
+    const given = fields[name];
+    if (given === undefined) continue;
+    options[heldName] = given;
+    isPlain &&= name === "priority" && given === 0;
+  }
+  if (isPlain) return job;
+  if (id !== undefined && idUntil === undefined) options["keepIdMs"] ??= keepIdMsDefault;
+  return { ...job, options };
+}
+
+/** The JSON that `newJobFields` reads. Its bytes must not change, because a node binds an idempotency key to them. */
+export function jobJsonOf({ options = {}, ...job }: NewJob): object {
+  const json: Record<string, unknown> = {
+    valueBase64: Buffer.from(job.value).toString("base64"),
+    contentType: job.contentType ?? undefined,
+    delay: options.atMs === undefined ? `${job.delayMs}ms` : undefined,
+    retry: job.retryMs.map((ms) => `${ms}ms`),
+    keysIfFailed: job.keysIfFailed,
   };
+  for (const { name, kind, heldName } of furtherOptions) {
+    const value = options[heldName];
+    if (value === undefined) continue;
+    if (kind === "date") json[name] = new Date(value).toISOString();
+    else json[name] = kind === "pause" || kind === "duration" ? `${value}ms` : value;
+  }
+  return { ...json, traceparent: job.traceparent };
 }

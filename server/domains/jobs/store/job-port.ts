@@ -1,9 +1,13 @@
 /** The part of the store's contract about jobs, which one program adds and another one does. */
 
 import * as v from "valibot";
+import type {
+  JobOptionName,
+  JobOptionTable,
+  JobOptionWith,
+} from "../../../../client/wire/job-options.ts";
 import type { JobParent } from "../state/job-rows.ts";
 import type { Row } from "../../../state/commands/row.ts";
-import type { IdUntil } from "../state/reused-ids.ts";
 import type { Index } from "../../../raft/entry.ts";
 import type { Failure, Result } from "../../../store/failure.ts";
 import { documented, natural, optionalField, type ValueOf } from "../../../store/field.ts";
@@ -22,22 +26,27 @@ export interface NewJob {
   readonly options?: JobOptions;
 }
 
-export interface JobOptions {
-  /** Without it, the node makes one. */
-  readonly id?: string | undefined;
-  /** Frees the id early. */
-  readonly idUntil?: IdUntil | undefined;
-  readonly priority?: number | undefined;
-  /** The wall time at which the job is due, in place of `delayMs`. */
-  readonly atMs?: number | undefined;
-  readonly keepIdMs?: number | undefined;
-  readonly keepResultMs?: number | undefined;
+/** The options of the table, except those that every `NewJob` has. */
+export type FurtherName = Exclude<JobOptionName, JobOptionWith<{ isBasic: true }>>;
+
+/** A node holds a time in milliseconds, and names it so: `keepId` becomes `keepIdMs`. */
+export type HeldName<Name extends JobOptionName> =
+  Name extends JobOptionWith<{ kind: "pause" | "duration" | "date" }> ? `${Name}Ms` : Name;
+
+/** The value of an option after its checks. */
+export type OptionValue<Form> = Form extends { choices: readonly (infer Choice)[] }
+  ? Choice
+  : Form extends { kind: "name" }
+    ? string
+    : number;
+
+export type JobOptions = {
+  readonly [Name in FurtherName as HeldName<Name>]?: OptionValue<JobOptionTable[Name]> | undefined;
+} & {
+  /** Only the node sets `schedule` and `parent`. */
   readonly schedule?: JobSchedule | undefined;
-  readonly group?: string | undefined;
-  readonly groupMax?: number | undefined;
-  /** Only the node sets it. */
   readonly parent?: JobParent | undefined;
-}
+};
 
 /** The schedule that has added a job, and the wall time of the occurrence. */
 export interface JobSchedule {

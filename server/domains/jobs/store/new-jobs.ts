@@ -2,6 +2,11 @@
 
 import { Buffer } from "node:buffer";
 import {
+  jobOptionsInOrder,
+  type JobOption,
+  type JobOptionWith,
+} from "../../../../client/wire/job-options.ts";
+import {
   jobStateBytes,
   jobToken,
   logLane,
@@ -14,11 +19,24 @@ import type { PutJobOperation } from "../../../state/commands/transaction.ts";
 import { laneOfJobGroup } from "../state/job-groups.ts";
 import { firstReusedId, idInKeys, stemOf } from "../state/reused-ids.ts";
 import { shownValue } from "../../../store/failure.ts";
-import type { NewJob } from "./job-port.ts";
+import type { FurtherName, HeldName, JobOptions, NewJob } from "./job-port.ts";
 
 /** The detail of an error. `segments` says how many the name needs, such as "2 segments". */
 export const queueWithoutShardKey = (queue: string, segments: string): string =>
   `this keyspace has shards, so the name of a queue needs a whole shard key, and ${shownValue(queue)} has none; use ${segments}, or a name in braces such as {mail}`;
+
+export const heldNameOf = ({ name, kind }: JobOption) =>
+  (["pause", "duration", "date"].includes(kind) ? `${name}Ms` : name) as HeldName<FurtherName>;
+
+type StoredName = HeldName<JobOptionWith<{ isStored: true }>>;
+
+const stored = jobOptionsInOrder().filter(({ isStored }) => isStored);
+const storedNames = stored.map(heldNameOf) as StoredName[];
+const scheduledNames = stored.filter((each) => each.isOfSchedules).map(heldNameOf) as StoredName[];
+
+/** The options in the state of a schedule that its jobs get. It fails to compile if `JobState` lacks a stored option. */
+export const scheduledOptionsIn = (state: JobState): JobOptions =>
+  Object.fromEntries(scheduledNames.map((name) => [name, state[name]]));
 
 interface RandomBytes {
   bytes(count: number): Uint8Array;
@@ -73,18 +91,19 @@ export function firstTokenOf(job: NewJob, nowMs: number, ids: Pick<JobIds, "next
 export function firstStateOf({ retryMs, keysIfFailed, options }: NewJob): JobState {
   const state = { attempt: 0, retryMs, ...(keysIfFailed.length === 0 ? {} : { keysIfFailed }) };
   if (options === undefined) return state;
-  const { id, keepIdMs, keepResultMs, schedule, group, groupMax, parent } = options;
-  return {
+  const { id, keepIdMs, keepResultMs, schedule, parent } = options;
+  // The order of the fields is part of the stored bytes.
+  const first: JobState & Record<string, unknown> = {
     ...state,
     id: id === undefined || (idInKeys(id) === id && !options.idUntil) ? undefined : id,
     keepIdMs: keepIdMs || undefined,
     keepResultMs,
     schedule: schedule?.name,
     scheduledMs: schedule?.atMs,
-    group,
-    groupMax,
-    parent,
   };
+  for (const name of storedNames)
+    if (options[name] !== undefined) first[name as string] = options[name];
+  return parent === undefined ? first : { ...first, parent };
 }
 
 const plainState = jobStateBytes({ attempt: 0, retryMs: retryMsDefault });

@@ -47,7 +47,13 @@ import { notApplied, type Failure, type Result } from "../../../store/failure.ts
 import { countField } from "../../../store/field.ts";
 import { clocksOf } from "./job-surroundings.ts";
 import type { JobWrite, NewJob } from "./job-port.ts";
-import { firstStateOf, firstTokenOf, jobIdsOf, putJobInOrder } from "./new-jobs.ts";
+import {
+  firstStateOf,
+  firstTokenOf,
+  jobIdsOf,
+  putJobInOrder,
+  scheduledOptionsIn,
+} from "./new-jobs.ts";
 import { occurrenceAfter, type Timing } from "./calendar.ts";
 import { findJob } from "./job-lookup.ts";
 import { remove } from "./job-moves.ts";
@@ -106,14 +112,15 @@ function scheduleIn(token: string, state: Row, { value, contentType }: Row): Sto
   const own = v.safeParse(ownFields, decodeJson(state.value));
   if (!own.success) return null;
   const { schedule: name, timing, catchUp, overlap, priority } = own.output;
-  const { retryMs = [], keysIfFailed = [], keepResultMs } = jobStateIn(state.value);
+  const stored = jobStateIn(state.value);
+  const { retryMs = [], keysIfFailed = [] } = stored;
   const job = {
     value,
     contentType,
     delayMs: 0,
     retryMs,
     keysIfFailed,
-    options: { priority, keepResultMs },
+    options: { priority, ...scheduledOptionsIn(stored) },
   };
   const { lastId, heldMs } = progressIn(state.value);
   const nextMs = heldMs ?? partsOfToken(token)?.dueMs ?? 0;

@@ -2,6 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import * as v from "valibot";
+import { atMsMax } from "../../../../client/wire/job-options.ts";
 import {
   childrenMax,
   stepNameBytesMax,
@@ -13,7 +14,7 @@ import type { AppendStepOperation } from "../../../state/commands/transaction.ts
 import { lineOf } from "../state/step-pages.ts";
 import { badRequest, type Failure } from "../../../store/failure.ts";
 import { countField, documented, optionalField, type ValuesOf } from "../../../store/field.ts";
-import { atMsMax, jobNameField } from "./job-fields.ts";
+import { jobNameField } from "./job-fields.ts";
 
 export const stepNameField = jobNameField(stepNameBytesMax, "NAME");
 
