@@ -14,7 +14,6 @@ import {
   leasedKeysMax,
   /** Maximum keys of one lease. */
   leaseKeysMax,
-  exchangeJobsMax,
 } from "./state/commands/transaction.ts";
 import { requestKeyBytesMax, ttlMsMax, waitMsMax } from "./state/commands/command.ts";
 import { contentTypeBytesMax, keyBytesMax, valueBytesMax } from "./state/commands/row.ts";
@@ -91,7 +90,7 @@ const defaults = {
   /** Maximum bytes of values in the response to a batch of reads or queries. One result is always returned. */
   batchReadBytesMax: 4 << 20,
   /** Maximum jobs in a batch. */
-  jobBatchMax: exchangeJobsMax,
+  jobBatchMax: operationsMax,
   /** Maximum bytes of the values of the jobs that one batch takes. */
   jobBatchBytesMax: valueBytesMax,
   /** Maximum requests with `KV-Wait` that wait for a job, for each replica. Further requests do not wait. */

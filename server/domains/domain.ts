@@ -6,6 +6,8 @@ import type { DeclaresRules } from "../state/keys/newest-rules.ts";
 import type { DeclaresLayer, DeclaresCommands } from "../state/keys/execute.ts";
 import type { DeclaresMachine } from "../state/declared/machine.ts";
 import type { DeclaresSlices } from "../replica/loop/slices.ts";
+import type { DeclaresRejections } from "../replica/requests/rejection-text.ts";
+import type { DeclaresOperations } from "../state/keys/log-operation.ts";
 import type { DeclaresResults } from "../state/commands/result-codec.ts";
 import type { DeclaresQueries } from "../state/declared/query.ts";
 import type { DeclaresView } from "../state/declared/view.ts";
@@ -20,6 +22,8 @@ export interface Domain
     DeclaresRows,
     DeclaresListCheck,
     DeclaresNeeds,
+    DeclaresOperations,
+    DeclaresRejections,
     DeclaresRules,
     DeclaresLayer,
     DeclaresMachine,

@@ -37,7 +37,7 @@ import type {
 import { domainTable } from "../base/domain-tables.ts";
 import { assert, must } from "../base/assert.ts";
 import type { TransactionOperation } from "./commands/transaction.ts";
-import { duePrefix } from "../domains/jobs/state/job-rows.ts";
+import { declarationOf } from "./keys/log-operation.ts";
 
 const keys: Machine = {
   number: machineNumbers.keys,
@@ -81,9 +81,9 @@ function descriptionOf(command: Command): EntryDescription {
   }
 }
 
-function keysOf(operation: TransactionOperation): string[] {
-  if ("queue" in operation) return [duePrefix(operation.queue)];
-  return "key" in operation ? [operation.key] : [];
+function keysOf(operation: TransactionOperation): readonly string[] {
+  const declared = declarationOf(operation);
+  return (declared.tracedKeys ?? declared.keys)(operation);
 }
 
 const catalog: Machine = {

@@ -1,8 +1,8 @@
 /** The keys, ranges and leases that a transaction names, on both of its sides. A lock or an election counts as the key of its name. */
 
-import { dueKey, duePrefix, valueKeyOfJob } from "../domains/jobs/state/job-rows.ts";
 import type { KeyRange } from "../state/commands/key-range.ts";
 import type { TransactionCommand } from "../state/commands/transaction.ts";
+import { declarationOf } from "../state/keys/log-operation.ts";
 
 export interface NamedInTransaction {
   readonly keys: readonly string[];
@@ -11,26 +11,22 @@ export interface NamedInTransaction {
 }
 
 /** The name of a lock or an election. Null for a queue that only marks leases. */
-const nameOfQueue = (queue: string): string | null =>
+export const nameOfQueue = (queue: string): string | null =>
   /^(?:lock|election)\//.test(queue) ? queue.slice(queue.indexOf("/") + 1) : null;
 
 export function namedIn({ conditions, then, otherwise }: TransactionCommand): NamedInTransaction {
   const keys: string[] = [];
   const ranges: KeyRange[] = [];
   const leases: number[] = [];
-  const add = (key: string, isQueue: boolean): void => {
-    const name = isQueue ? nameOfQueue(key) : key;
-    if (name !== null) keys.push(name);
-  };
   for (const each of conditions) {
     if (each.kind === "unchanged") ranges.push(each.list.range);
-    else add(each.key, each.kind === "holder");
+    else {
+      const key = each.kind === "holder" ? nameOfQueue(each.key) : each.key;
+      if (key !== null) keys.push(key);
+    }
   }
   for (const each of [...then, ...otherwise]) {
-    if ("key" in each) add(each.key, each.op === "join" || "token" in each);
-    if (each.op === "putJob")
-      keys.push(valueKeyOfJob(each.queue, each.token), dueKey(each.queue, each.token));
-    else if ("queue" in each) keys.push(duePrefix(each.queue));
+    keys.push(...declarationOf(each).keys(each));
     if ("range" in each) ranges.push(each.range);
     if ("lease" in each && typeof each.lease === "number") leases.push(each.lease);
   }

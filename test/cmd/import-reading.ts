@@ -1,5 +1,6 @@
 /** Reads a file as `kv import` does, without a cluster. */
 
+import "../../server/app/domains.ts";
 import { EntryReader } from "../../cmd/transfer/entry-reader.ts";
 import { InputProblem, type Exported } from "../../cmd/transfer/entry.ts";
 import { recordsOf, type RecordOptions } from "../../cmd/transfer/import.ts";

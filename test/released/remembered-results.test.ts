@@ -211,7 +211,7 @@ test("every reason for a rejection is remembered by its code once the feature is
     const result = decodeResult(answer);
     return result?.op === "failed" && "reason" in result.why ? result.why.reason : result;
   });
-  assert.equal([...new Set(reasons)], [...rejectionReasons]);
+  assert.equal([...new Set(reasons)], [...rejectionReasons()]);
 });
 
 test.run();

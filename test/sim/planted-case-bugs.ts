@@ -6,6 +6,7 @@
 import type { PlantedBug } from "./planted-bugs.ts";
 
 const transact = "server/state/keys/transact.ts";
+const operations = "server/state/keys/key-operations.ts";
 const rows = "server/state/rows/rows.ts";
 const listing = "server/state/keys/listing.ts";
 const order = "server/state/commands/key-range.ts";
@@ -49,25 +50,25 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   },
   {
     name: "cases: a range that is cut says that it is whole",
-    file: transact,
+    file: operations,
     find: 'if (rows.length === limit) return { op: "range", rows, more: true };',
     replace: 'if (rows.length === limit) return { op: "range", rows, more: false };',
   },
   {
     name: "cases: a range is deleted to one more than its limit",
-    file: transact,
+    file: operations,
     find: "if (keys.length === limit) break;",
     replace: "if (limit !== null && keys.length > limit) break;",
   },
   {
     name: "cases: an increment does not reach its lower bound",
-    file: transact,
+    file: operations,
     find: "if (min !== null && value < min) return",
     replace: "if (min !== null && value <= min) return",
   },
   {
     name: "cases: an increment goes one over its upper bound",
-    file: transact,
+    file: operations,
     find: "if (max !== null && value > max) return",
     replace: "if (max !== null && value > max + 1n) return",
   },
@@ -93,14 +94,14 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   {
     name: "cases: what a value is made longer by takes its type",
     aim: "cases",
-    file: transact,
+    file: operations,
     find: "const { contentType = null, expiresMs, lease } = row ?? {};",
     replace: "const { expiresMs, lease } = row ?? {};\n    const contentType = null;",
   },
   {
     name: "cases: a number that changes stays for good",
     aim: "cases",
-    file: transact,
+    file: operations,
     find: "contentType, expiresMs, lease: row?.lease },",
     replace: "contentType, expiresMs: row ? undefined : expiresMs },",
   },
@@ -197,10 +198,10 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   {
     name: "leases: a key that is written without one stays with its lease",
     aim: "cases",
-    file: transact,
+    file: operations,
     find: "const row = { key, value, contentType, expiresMs, lease };",
     replace:
-      "const row = { key, value, contentType, expiresMs, lease: lease ?? this.#rows.get(key)?.lease };",
+      "const row = { key, value, contentType, expiresMs, lease: lease ?? rows.get(key)?.lease };",
   },
   {
     name: "leases: a renewal gives twice the time",
@@ -285,7 +286,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
   {
     name: "once: an answer that is given again has forgotten who created a row",
     aim: "cases",
-    file: "server/state/commands/result-codec.ts",
+    file: "server/state/commands/key-forms.ts",
     find: "writer.count(row.revision).count(row.createRevision);",
     replace: "writer.count(row.revision).count(row.revision);",
   },

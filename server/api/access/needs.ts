@@ -1,16 +1,13 @@
 /**
- * One row for each method: the right that it needs, and what it does. The types make the tables complete: a method, an
- * operation or a condition that is missing here does not compile.
+ * One row for each method: the right that it needs, and what it does. The types make the tables complete: a method that
+ * is missing here does not compile. The operations of transactions declare their own rights.
  */
 
-import { duePrefix, jobValueKey, valueKeyOfJob } from "../../domains/jobs/state/job-rows.ts";
-import {
-  isRestart,
-  type TransactionCondition,
-  type TransactionOperation,
-  type TransactionCommand,
+import type {
+  TransactionCondition,
+  TransactionOperation,
+  TransactionCommand,
 } from "../../state/commands/transaction.ts";
-import { jobOfCondition } from "../../domains/jobs/state/job-outputs.ts";
 import { ownerOfRow, ownersOfPrefix } from "../../state/rows/row-kinds.ts";
 import { archiveElections } from "../../store/archive.ts";
 import type { ClusterPort } from "../../store/cluster.ts";
@@ -21,6 +18,7 @@ import type { Store } from "../../store/store.ts";
 import type { TokenPort } from "../../store/tokens.ts";
 import type { OperationsPort } from "./client-port.ts";
 import type { KeyAction, Need } from "./rights.ts";
+import { declarationOf, transactionRules, type Right } from "../../state/keys/log-operation.ts";
 
 type Method = (...given: never[]) => Promise<unknown>;
 
@@ -190,17 +188,11 @@ export const operationsNeeds: NeedsOf<OperationsPort> = {
 };
 
 /** Both sides are checked, because the token must not learn from a refusal which of them would run. */
-function needsOfTransaction({
-  conditions,
-  then,
-  otherwise,
-}: TransactionCommand): Need | readonly Need[] {
+function needsOfTransaction(transaction: TransactionCommand): Need | readonly Need[] {
+  const { conditions, then, otherwise } = transaction;
   const all = [
     ...conditions.map(needOfCondition),
-    // A restart lists its stream in the state of the job.
-    ...(then.some(isRestart) ? conditions : [])
-      .flatMap((condition) => jobOfCondition(condition) ?? [])
-      .flatMap(onJobs),
+    ...transactionRules().flatMap((rule) => rule.rights?.(transaction).map(needOfRight) ?? []),
     ...[...then, ...otherwise].flatMap(needsOfOperation),
   ];
   // Also without keys, a transaction is an entry in the log.
@@ -214,62 +206,16 @@ function needOfCondition(condition: TransactionCondition): Need {
   return onKey("read")(kind === "holder" ? key.slice(key.indexOf("/") + 1) : key);
 }
 
-const onJobs = ({ queue }: { readonly queue: string }): Need[] =>
-  [duePrefix(queue), jobValueKey(queue, "")].map((prefix) => onRange("write")({ prefix }));
+function needOfRight(right: Right): Need {
+  if (right === "admin") return { kind: "admin" };
+  const { action } = right;
+  if ("key" in right) return onKey(action)(right.key);
+  return "range" in right ? { kind: "range", action, range: right.range } : onRange(action)(right);
+}
 
-const operationNeeds: {
-  readonly [Name in TransactionOperation["op"]]: (
-    operation: Extract<TransactionOperation, { readonly op: Name }>,
-  ) => Need | readonly Need[];
-} = {
-  put: ({ key }) => onKey("write")(key),
-  touch: ({ key }) => onKey("write")(key),
-  delete: ({ key }) => onKey("write")(key),
-  getdel: ({ key }) => onKey("write")(key),
-  incr: ({ key }) => onKey("write")(key),
-  max: ({ key }) => onKey("write")(key),
-  min: ({ key }) => onKey("write")(key),
-  append: ({ key }) => onKey("write")(key),
-  get: ({ key }) => onKey("read")(key),
-  revision: ({ key }) => onKey("read")(key),
-  range: ({ range }) => ({ kind: "range", action: "read", range }),
-  deleteRange: ({ range }) => ({ kind: "range", action: "write", range }),
-  nextJobs: ({ queue, finish }) => [
-    onRange("write")({ prefix: duePrefix(queue) }),
-    onRange(finish.length === 0 ? "read" : "write")({ prefix: jobValueKey(queue, "") }),
-  ],
-  // A job with a new id reads no other value. The state machine chooses the key of its state.
-  putJob: ({ queue, token, placing }) =>
-    placing?.hasNewId === true
-      ? [
-          onKey("write")(valueKeyOfJob(queue, token)),
-          onRange("write")({ prefix: duePrefix(queue) }),
-        ]
-      : onJobs({ queue }),
-  // A job that fails goes to the queue of failed jobs, or to any keys below the name of its queue.
-  moveJob: ({ queue, move }) =>
-    ["back", "fail", "expire", "retry"].includes(move.kind)
-      ? onRange("write")({ prefix: `${queue}/` })
-      : onJobs({ queue }),
-  cancelJob: onJobs,
-  finishJob: onJobs,
-  appendStep: onJobs,
-  // The name of a stream counts as a key. A reader renews its sliding time to live.
-  stream: ({ key, action }) => onKey(action === "renew" ? "read" : "write")(key),
-  migrateJobs: one("admin"),
-  keepJobHistory: one("admin"),
-  holdDates: one("admin"),
-  resumeDates: one("admin"),
-  // Requests cannot contain these. `SessionPort` makes them, and has needs of its own.
-  leaseGrant: one("admin"),
-  leaseRenew: one("admin"),
-  leaseRevoke: one("admin"),
-  join: one("admin"),
-  leave: one("admin"),
-  setValue: one("admin"),
-};
-
-export const needsOfOperation = (operation: TransactionOperation): Need | readonly Need[] =>
-  (operationNeeds[operation.op] as (given: TransactionOperation) => Need | readonly Need[])(
-    operation,
-  );
+export function needsOfOperation(operation: TransactionOperation): Need | readonly Need[] {
+  const rights = declarationOf(operation).rights(operation);
+  return typeof rights === "object" && "length" in rights
+    ? rights.map(needOfRight)
+    : needOfRight(rights);
+}

@@ -11,11 +11,13 @@ import { indexedLists } from "./store/listed-index.ts";
 import { fieldIndexNeeds } from "./state/index-write-needs.ts";
 import { port } from "./store/port.ts";
 import { indexRows } from "./rows.ts";
+import { indexRejections } from "./rejections.ts";
 
 export const indexes: Domain = {
   name: "indexes",
   rows: indexRows,
   needs: fieldIndexNeeds,
+  rejections: indexRejections,
   keyspaceDeclarations: indexDeclarations,
   port,
   rules: { indexes: indexRules },

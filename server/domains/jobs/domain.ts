@@ -9,6 +9,8 @@ import { pastJobs } from "./store/past-jobs.ts";
 import { jobHints } from "./state/job-hints.ts";
 import { refusalOfEarlierExport } from "./routes/earlier-export.ts";
 import { isPageOfSteps, jobRows } from "./rows.ts";
+import { jobOperations, jobRejections } from "./log-operations.ts";
+import { jobTransactionRule } from "./state/transaction-rule.ts";
 
 export const jobs: Domain = {
   name: "jobs",
@@ -16,6 +18,9 @@ export const jobs: Domain = {
   isReadOften: isPageOfSteps,
   refusalOfList: refusalOfEarlierExport,
   needs: jobHints,
+  operations: jobOperations,
+  rejections: jobRejections,
+  transactionRule: jobTransactionRule,
   keyspaceDeclarations: jobDeclarations,
   rules: { jobs: jobRules },
   layer: jobLayer,

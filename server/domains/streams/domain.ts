@@ -6,11 +6,14 @@ import { streamDeclarations } from "./routes/operations.ts";
 import { streamRules } from "./state/stream-operation.ts";
 import { streamNeeds } from "./state/stream-needs.ts";
 import { streamRows } from "./rows.ts";
+import { streamOperations, streamRejections } from "./log-operations.ts";
 
 export const streams: Domain = {
   name: "streams",
   rows: streamRows,
   needs: streamNeeds,
+  operations: streamOperations,
+  rejections: streamRejections,
   keyspaceDeclarations: [...streamDeclarations, ...streamToolDeclarations],
   rules: streamRules,
 };

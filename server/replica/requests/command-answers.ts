@@ -40,14 +40,11 @@ import type {
 import {
   transactionOf,
   type TransactionCondition,
-  type FailedResult,
   type TransactionOperation,
   type TransactionOperationResult,
   type TransactionCommand,
 } from "../../state/commands/transaction.ts";
-import { isInexact } from "../../domains/indexes/state/field-index.ts";
-import { rejectionCode } from "../../state/commands/rejection.ts";
-import { rejectionText } from "./rejection-text.ts";
+import { failureOf } from "./rejection-text.ts";
 import type { ReplicaStatus } from "../loop/replica-status.ts";
 import { ofOperation } from "../../store/failure-reason.ts";
 
@@ -250,18 +247,6 @@ function oneResult(
   const [result] = executed.results;
   assert(result !== undefined, "each operation has a result");
   return { result, revision: executed.revision };
-}
-
-function failureOf({ why }: FailedResult): Failure {
-  const code = "sentence" in why ? why.code : rejectionCode(why.reason);
-  const { detail, ...field } = rejectionText(why);
-  const failure: Failure = { ok: false, code, detail, outcome: "not_applied", ...field };
-  if (code !== "duplicate" || !("violation" in why)) return failure;
-  const { prefix, fields, values, holder } = why.violation;
-  // The values may differ, and a program takes a duplicate for stored.
-  if (values.some(isInexact)) return { ...failure, code: "too_large" };
-  const duplicate = { prefix, fields, key: why.key ?? "", values };
-  return { ...failure, duplicate: holder === null ? duplicate : { ...duplicate, holder } };
 }
 
 /** `found` is the current revision; null if the key does not exist. */

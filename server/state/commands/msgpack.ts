@@ -314,6 +314,16 @@ export class Reader {
     return name === undefined || name === "" ? null : name;
   }
 
+  /** Like `oneOf`, for a table with gaps. Every code from 1 on that the table lacks belongs to a later version. */
+  byCode<Item>(table: readonly (Item | undefined)[]): Item | null {
+    const code = this.byte();
+    if (this.#hasFailed) return null;
+    const item = table[code];
+    this.#hasFailed = item === undefined;
+    this.#isNewer = item === undefined && code > 0;
+    return item ?? null;
+  }
+
   /** The reader failed at a code that only a later version knows. */
   get isNewer(): boolean {
     return this.#isNewer;

@@ -4,115 +4,71 @@
  * its own words, and nodes of two versions still store equal results.
  */
 
-import type { FieldValue } from "../../domains/indexes/state/field-index.ts";
+import { assert, must } from "../../base/assert.ts";
+import { domainTable } from "../../base/domain-tables.ts";
+import type { Codec } from "./codecs.ts";
 
-/** The position of a reason is its code in stored results. Add new reasons at the end. */
-export const rejectionReasons = [
-  "deadlinesFull",
-  "leaseGone",
-  "leaseFull",
-  "leasedKeysFull",
-  "tokenGone",
-  "rangeTooLarge",
-  "notAnInteger",
-  "integerOverflow",
-  "belowMinimum",
-  "aboveMaximum",
-  "valueTooLong",
-  "resultsTooLarge",
-  "jobLost",
-  "jobUnknown",
-  "stepStored",
-  "stepsFull",
-  "duplicate",
-  "tooManyElements",
-  "tooDeep",
-  "tooManyEntries",
-  "keyOfQueue",
-  "streamUnknown",
-  "streamDiffers",
-  "streamType",
-  "streamOwned",
-  "streamClosed",
-  "streamMoved",
-  "streamSeq",
-  "producerFenced",
-  "producerGap",
-  "epochUnstarted",
-  "streamOfStep",
-  "streamKeep",
-  "uncomparable",
-] as const;
+/** The reasons by domain. A domain adds a member with `declare module`, and declares each reason in its `rejections`. */
+export interface RejectionReasons {
+  readonly keys:
+    | "deadlinesFull"
+    | "rangeTooLarge"
+    | "notAnInteger"
+    | "integerOverflow"
+    | "belowMinimum"
+    | "aboveMaximum"
+    | "valueTooLong"
+    | "resultsTooLarge";
+  readonly leases: "leaseGone" | "leaseFull" | "leasedKeysFull" | "tokenGone";
+}
 
-export type RejectionReason = (typeof rejectionReasons)[number];
+export type RejectionReason = RejectionReasons[keyof RejectionReasons];
 
+/** A domain may add members, which the `details` of its reasons store. */
 export interface Rejection {
   readonly reason: RejectionReason;
   /** The key of the operation, or null for reasons that do not concern one key. */
   readonly key: string | null;
-  /**
-   * Numbers that explain the reason, in this order:
-   *
-   * - `deadlinesFull`, `leasedKeysFull`, `rangeTooLarge`, `stepsFull`, `tooManyElements`, `tooDeep`, `tooManyEntries`: the maximum
-   * - `leaseGone`: the lease
-   * - `leaseFull`: the lease, the maximum
-   * - `tokenGone`: the token
-   * - `belowMinimum`, `aboveMaximum`: the current value, the bound
-   * - `valueTooLong`: the length, the maximum
-   * - `resultsTooLarge`: the maximum of bytes, the maximum of rows
-   * - `streamClosed`, `streamMoved`: `start` and `at` of the last offset
-   * - `streamKeep`: the time for which the stream keeps a message, or 0 if it keeps all
-   * - `uncomparable`: the position of the field in the index
-   * - `producerFenced`: the epoch of the producer
-   * - `producerGap`, `epochUnstarted`: the next sequence number of the producer
-   */
+  /** Numbers that explain the reason. The `text` of its declaration names them. */
   readonly numbers: readonly bigint[];
-  /** Set exactly for the reasons in `indexReasons`. */
-  readonly violation?: IndexViolation;
-}
-
-/** The reasons for which a strict index rejects the value of a key. */
-export const indexReasons: readonly RejectionReason[] = [
-  "duplicate",
-  "tooManyElements",
-  "tooDeep",
-  "uncomparable",
-];
-
-export interface IndexViolation {
-  readonly prefix: string;
-  readonly fields: readonly string[];
-  /** With `duplicate`: the value of each field. A text has at most `fieldTextLengthMax` code points. */
-  readonly values: readonly FieldValue[];
-  /** With `duplicate`: the other key with these values. Null if the caller may not read it. */
-  readonly holder: string | null;
 }
 
 /** Maximum number of `numbers` in a rejection. */
 export const rejectionNumbersMax = 2;
 
-const tooLarge: readonly RejectionReason[] = [
-  "rangeTooLarge",
-  "valueTooLong",
-  "resultsTooLarge",
-  "stepsFull",
-  "tooManyElements",
-  "tooDeep",
-  "tooManyEntries",
-];
-const notFound: readonly RejectionReason[] = [
-  "leaseGone",
-  "tokenGone",
-  "jobUnknown",
-  "streamUnknown",
-];
-
-/** The failure code that the client gets. */
-export function rejectionCode(
-  reason: RejectionReason,
-): "bad_request" | "conflict" | "duplicate" | "too_large" | "not_found" {
-  if (reason === "duplicate") return reason;
-  if (reason === "uncomparable") return "bad_request";
-  if (tooLarge.includes(reason)) return "too_large";
-  return notFound.includes(reason) ? "not_found" : "conflict";
+/** The part of a reason's declaration that stored results depend on. `server/replica/requests/rejection-text.ts` has the rest. */
+export interface StoredReason {
+  /** From 0 to 127. It is unique among the reasons of all domains, and never changes. */
+  readonly code: number;
+  /** The failure code that the client gets. Default: `conflict`. */
+  readonly failure?: "bad_request" | "conflict" | "duplicate" | "too_large" | "not_found";
+  /** Stores the members that the domain adds to each rejection with this reason. */
+  readonly details?: Codec<Partial<Rejection>>;
 }
+
+interface DeclaresReasons {
+  readonly rejections?: Readonly<Record<string, StoredReason>>;
+}
+
+const table = domainTable((domains: readonly DeclaresReasons[]) => {
+  const byName = new Map<string, StoredReason>();
+  const byCode: RejectionReason[] = [];
+  for (const [reason, each] of domains.flatMap((domain) =>
+    Object.entries(domain.rejections ?? {}),
+  )) {
+    assert(!byName.has(reason), `one domain declares ${reason}`);
+    assert(byCode[each.code] === undefined, `the code ${each.code} of ${reason} is unique`);
+    byName.set(reason, each);
+    byCode[each.code] = reason as RejectionReason;
+  }
+  return { byName, byCode };
+});
+
+/** The position of a reason is its code. */
+export const rejectionReasons = (): readonly RejectionReason[] => table().byCode;
+
+export const storedReason = (reason: RejectionReason): StoredReason =>
+  must(table().byName.get(reason), "a domain declares each reason");
+
+export const rejectionCode = (reason: RejectionReason): NonNullable<StoredReason["failure"]> =>
+  storedReason(reason).failure ?? "conflict";

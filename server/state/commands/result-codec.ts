@@ -3,36 +3,15 @@
  * result is a code, followed by its fields in a fixed order. New results get new codes.
  */
 
-import { readStreamResult, writeStreamResult } from "../../domains/streams/state/stream.ts";
-import { Buffer } from "node:buffer";
-import { unreachable, assert, must } from "../../base/assert.ts";
-import { decodeJson } from "../../base/json.ts";
+import { assert, must, unreachable } from "../../base/assert.ts";
 import { index } from "../../raft/entry.ts";
 import { batchTransactionsMax, type BatchedResult } from "./batch.ts";
-import { ttlMsMax } from "./command.ts";
-import { contentTypeBytesMax, keyBytesMax, valueBytesMax, type Row } from "./row.ts";
+import { keyBytesMax } from "./row.ts";
 import type { CommandResult } from "./command.ts";
 import { bytesPerUnit, Reader, Writer } from "./msgpack.ts";
-import {
-  indexReasons,
-  rejectionNumbersMax,
-  rejectionReasons,
-  type IndexViolation,
-} from "./rejection.ts";
-import {
-  operationsMax,
-  rangeRowsMax,
-  type FailedResult,
-  type TransactionOperationResult,
-  leaseKeysMax,
-  exchangeJobsMax,
-} from "./transaction.ts";
-import {
-  jobTokensBytes,
-  readJobToken,
-  readJobTokens,
-  writeJobTokens,
-} from "./transaction-codec.ts";
+import { rejectionNumbersMax, rejectionReasons, storedReason } from "./rejection.ts";
+import { operationsMax, type FailedResult } from "./transaction.ts";
+import { formTables } from "./operation-codec.ts";
 import { domainTable } from "../../base/domain-tables.ts";
 
 /** The stored form of a result that a domain adds to `CommandResults`. */
@@ -71,39 +50,12 @@ const resultCodes = [
   "large",
   "batch",
 ] as const;
-/** The position of a name is its code. Position 0 is not used. */
-const operationCodes = [
-  "",
-  "put",
-  "delete",
-  "get",
-  "getdel",
-  "revision",
-  "deleteRange",
-  "range",
-  "incr",
-  "max",
-  "min",
-  "append",
-  "touch",
-  "leaseGrant",
-  "leaseRenew",
-  "leaseRevoke",
-  "join",
-  "leave",
-  "setValue",
-  "nextJobs",
-  "putJob",
-  "finishJob",
-  "moveJob",
-  "stream",
-] as const;
 const failureCodes = ["conflict", "too_large", "not_found"] as const;
 
-/** Maximum bytes of a result or a row besides its texts and values. */
+/** Maximum bytes of a result besides its texts and values. */
 const overheadBytes = 64;
-/** Maximum length of a stored sentence (`earlier/sentences.ts`), and of a violation as JSON. */
-const detailBytesMax = 1 << 16;
+/** Maximum length of a stored sentence (`earlier/sentences.ts`). */
+const sentenceBytesMax = 1 << 16;
 
 // ------------------------------------------------------------------ writing
 
@@ -131,7 +83,8 @@ function writeCommandResult(writer: Writer, result: CommandResult): void {
     case "transaction": {
       const { op, succeeded, revision, results } = result;
       writer.byte(codeOf(op)).boolean(succeeded).count(revision).array(results.length);
-      for (const one of results) writeResult(writer, one);
+      const forms = formTables().results;
+      for (const one of results) forms.write(writer, one);
       break;
     }
     case "batch":
@@ -162,25 +115,22 @@ function writeFailure(writer: Writer, { why, position }: FailedResult): void {
     writer.text(why.sentence).count(position);
     return;
   }
-  const { reason, key, numbers, violation } = why;
-  writer.byte(codeOf("rejected")).byte(rejectionReasons.indexOf(reason));
+  const { reason, key, numbers } = why;
+  const { code, details } = storedReason(reason);
+  writer.byte(codeOf("rejected")).byte(code);
   writer.textOrNil(key);
   writer.array(numbers.length);
   for (const number of numbers) writer.integer(number);
   writer.count(position);
-  if (violation !== undefined) writer.text(violationJson(violation));
+  details?.write(writer, why);
 }
-
-/** JSON keeps a text that is not valid Unicode. */
-const violationJson = ({ prefix, fields, values, holder }: IndexViolation): string =>
-  JSON.stringify({ prefix, fields, values, holder });
 
 function resultBytes(result: CommandResult): number {
   if (result.op === "failed") {
     const { why } = result;
-    const violation = "violation" in why ? violationJson(why.violation) : "";
-    const text = "sentence" in why ? why.sentence : (why.key ?? "") + violation;
-    return overheadBytes + text.length * bytesPerUnit;
+    if ("sentence" in why) return overheadBytes + why.sentence.length * bytesPerUnit;
+    const detailBytes = storedReason(why.reason).details?.bytes(why) ?? 0;
+    return overheadBytes + (why.key?.length ?? 0) * bytesPerUnit + detailBytes;
   }
   if (result.op === "batch") {
     return result.results.reduce((sum, one) => sum + resultBytes(one), overheadBytes);
@@ -189,97 +139,9 @@ function resultBytes(result: CommandResult): number {
   if (result.op !== "transaction")
     return declaredResults().byOp.get(result.op)?.bytesMax?.(result) ?? overheadBytes;
   let bytes = overheadBytes;
-  for (const one of result.results) {
-    bytes += overheadBytes;
-    if (one.op === "append") bytes += one.value.byteLength;
-    if (one.op === "nextJobs")
-      bytes += one.finished.length + jobTokensBytes(one.taken) + jobTokensBytes(one.usedUp);
-    if (one.op === "putJob" || one.op === "moveJob") bytes += jobTokensBytes([one.token ?? ""]);
-    if (one.op === "range") for (const row of one.rows) bytes += rowBytes(row);
-    if (one.op === "get" || one.op === "getdel" || one.op === "touch")
-      bytes += one.row === null ? 0 : rowBytes(one.row);
-  }
+  const forms = formTables().results;
+  for (const one of result.results) bytes += forms.bytes(one);
   return bytes;
-}
-
-function rowBytes({ key, value, contentType }: Row): number {
-  const units = key.length + (contentType?.length ?? 0);
-  return overheadBytes + value.byteLength + units * bytesPerUnit;
-}
-
-function writeResult(writer: Writer, result: TransactionOperationResult): void {
-  const { op } = result;
-  writer.byte(operationCodes.indexOf(op));
-  switch (op) {
-    case "put":
-      writer.boolean(result.created).count(result.revision);
-      return;
-    case "delete":
-    case "deleteRange":
-    case "leaseRevoke":
-      writer.count(result.deleted);
-      return;
-    case "get":
-    case "getdel":
-    case "touch":
-      if (result.row === null) writer.byte(0xc0);
-      else writeRow(writer, result.row);
-      return;
-    case "range":
-      writer.boolean(result.more).array(result.rows.length);
-      for (const row of result.rows) writeRow(writer, row);
-      return;
-    case "incr":
-    case "max":
-    case "min":
-      writer.integer(result.value).count(result.revision);
-      return;
-    case "append":
-      writer.bytes(result.value).count(result.revision);
-      return;
-    case "revision":
-      writer.countOrNil(result.revision);
-      return;
-    case "leaseGrant":
-      writer.count(result.lease);
-      return;
-    case "leaseRenew":
-      writer.count(result.ttlMs);
-      return;
-    case "join":
-      writer.countOrNil(result.token).countOrNil(result.lease).boolean(result.isFirst);
-      return;
-    case "leave":
-      writer.boolean(result.left);
-      return;
-    case "setValue":
-      writer.count(result.revision);
-      return;
-    case "nextJobs":
-      writer.array(result.finished.length);
-      for (const isFinished of result.finished) writer.boolean(isFinished);
-      writeJobTokens(writer, result.taken);
-      writeJobTokens(writer, result.usedUp);
-      return;
-    case "putJob":
-      writer.text(result.token).boolean(result.isAdded);
-      return;
-    case "moveJob":
-      writer.boolean(result.isMoved).textOrNil(result.token);
-      return;
-    case "stream":
-      return writeStreamResult(writer, result);
-    case "finishJob":
-      return;
-    default:
-      unreachable(op);
-  }
-}
-
-function writeRow(writer: Writer, row: Row): void {
-  writer.text(row.key).bytes(row.value).textOrNil(row.contentType);
-  writer.count(row.revision).count(row.createRevision);
-  for (const number of [row.expiresMs, row.ttlMs, row.lease]) writer.countOrNil(number ?? null);
 }
 
 // ------------------------------------------------------------------ reading
@@ -315,7 +177,8 @@ function readCommandResult(reader: Reader, code: number): CommandResult | null {
     case "transaction": {
       const succeeded = reader.boolean();
       const revision = readIndex(reader);
-      return { op, succeeded, results: reader.list(operationsMax, readResult), revision };
+      const results = reader.list(operationsMax, formTables().results.read);
+      return { op, succeeded, results, revision };
     }
     default:
       return unreachable(op);
@@ -330,98 +193,19 @@ function readBatchedResult(reader: Reader): BatchedResult | null {
 
 function readSentence(reader: Reader): FailedResult | null {
   const code = failureCodes[reader.byte()];
-  const sentence = reader.text(detailBytesMax) ?? "";
+  const sentence = reader.text(sentenceBytesMax) ?? "";
   const position = reader.count(operationsMax);
   return code === undefined ? null : { op: "failed", why: { code, sentence }, position };
 }
 
 function readRejection(reader: Reader): FailedResult | null {
-  const reason = rejectionReasons[reader.byte()];
+  const reason = rejectionReasons()[reader.byte()];
   const key = reader.textOrNil(keyBytesMax);
   const numbers = reader.list(rejectionNumbersMax, () => reader.integer());
   const position = reader.count(operationsMax);
   if (reason === undefined) return null;
-  if (!indexReasons.includes(reason))
-    return { op: "failed", why: { reason, key, numbers }, position };
-  const violation = decodeJson(
-    Buffer.from(reader.text(detailBytesMax) ?? ""),
-  ) as IndexViolation | null;
-  return violation ? { op: "failed", why: { reason, key, numbers, violation }, position } : null;
+  const details = storedReason(reason).details?.read(reader);
+  return { op: "failed", why: { reason, key, numbers, ...details }, position };
 }
 
 const readIndex = (reader: Reader) => index(reader.count());
-
-function readResult(reader: Reader): TransactionOperationResult | null {
-  const op = operationCodes[reader.byte()];
-  switch (op) {
-    case undefined:
-    case "":
-      return null;
-    case "put":
-      return { op, created: reader.boolean(), revision: readIndex(reader) };
-    case "delete":
-      return { op, deleted: reader.count(1) === 0 ? 0 : 1 };
-    case "deleteRange":
-      return { op, deleted: reader.count(rangeRowsMax) };
-    case "get":
-    case "getdel":
-    case "touch":
-      return { op, row: reader.skipNil() ? null : readRow(reader) };
-    case "range": {
-      const more = reader.boolean();
-      return { op, rows: reader.list(rangeRowsMax, readRow), more };
-    }
-    case "incr":
-    case "max":
-    case "min":
-      return { op, value: reader.integer(), revision: readIndex(reader) };
-    case "append":
-      return { op, value: reader.bytes(valueBytesMax), revision: readIndex(reader) };
-    case "revision":
-      return { op, revision: reader.skipNil() ? null : readIndex(reader) };
-    case "leaseGrant":
-      return { op, lease: readIndex(reader) };
-    case "leaseRenew":
-      return { op, ttlMs: reader.count(ttlMsMax) };
-    case "leaseRevoke":
-      return { op, deleted: reader.count(leaseKeysMax) };
-    case "join": {
-      const token = reader.skipNil() ? null : readIndex(reader);
-      const lease = reader.skipNil() ? null : readIndex(reader);
-      return { op, token, lease, isFirst: reader.boolean() };
-    }
-    case "leave":
-      return { op, left: reader.boolean() };
-    case "setValue":
-      return { op, revision: readIndex(reader) };
-    case "nextJobs": {
-      const finished = reader.list(exchangeJobsMax, () => reader.boolean());
-      return { op, finished, taken: readJobTokens(reader), usedUp: readJobTokens(reader) };
-    }
-    case "putJob":
-      return { op, token: readJobToken(reader), isAdded: reader.boolean() };
-    case "moveJob":
-      return { op, isMoved: reader.boolean(), token: reader.textOrNil(keyBytesMax) };
-    case "stream":
-      return readStreamResult(reader);
-    case "finishJob":
-      return { op };
-    default:
-      return unreachable(op);
-  }
-}
-
-function readRow(reader: Reader): Row {
-  const row = {
-    key: reader.text(keyBytesMax) ?? "",
-    value: reader.bytes(valueBytesMax),
-    contentType: reader.textOrNil(contentTypeBytesMax),
-    revision: readIndex(reader),
-    createRevision: readIndex(reader),
-  };
-  const expiresMs = reader.countOrNil();
-  const ttlMs = reader.countOrNil();
-  const lease = reader.countOrNil();
-  if (lease !== null) return { ...row, lease };
-  return expiresMs === null || ttlMs === null ? row : { ...row, expiresMs, ttlMs };
-}

@@ -19,7 +19,6 @@ import type { KeyRange } from "./key-range.ts";
 import type { ListState } from "./list-state.ts";
 import type { Rejection } from "./rejection.ts";
 import type { Row } from "./row.ts";
-import type { StreamOperation, StreamResult } from "../../domains/streams/state/stream.ts";
 
 /** Maximum number of conditions in a transaction. */
 export const conditionsMax = 128;
@@ -37,8 +36,6 @@ export const leasedKeysMax = 500_000;
 export const leaseKeysMax = 4_000;
 /** Maximum length of the name of a lock or an election in UTF-8. */
 export const queueNameBytesMax = 1_024;
-/** Maximum number of jobs that `nextJobs` finishes, and maximum number that it takes. */
-export const exchangeJobsMax = 128;
 
 interface ConditionBase {
   /** The key of the row, the name of the queue for `holder`, or the start of the range for `unchanged`. */
@@ -59,123 +56,6 @@ export type TransactionCondition = ConditionBase &
     /** The first place of the queue has this token. An empty queue has token 0. */
     | { readonly kind: "holder"; readonly token: number }
   );
-
-/** Finishes jobs of a queue of jobs, and takes those that are due first (`jobs/job-moves.ts`). */
-export interface NextJobsOperation {
-  readonly op: "nextJobs";
-  readonly queue: string;
-  /** The tokens of the jobs to finish. */
-  readonly finish: readonly string[];
-  /** Maximum number of jobs to take. Their values have at most `valueBytesMax` together. */
-  readonly take: number;
-  /** The taken jobs are due again this long after the entry's log time. */
-  readonly leaseMs: number;
-  /** The time of day, as the node that has got the request knows it. Without it, no job of a wall lane is due. */
-  readonly wallMs?: number;
-}
-
-/** Stores a new job, unless its id is taken. */
-export interface PutJobOperation {
-  readonly op: "putJob";
-  readonly queue: string;
-  readonly token: string;
-  /** A `JobState` as JSON. */
-  readonly state: Uint8Array;
-  readonly value: Uint8Array;
-  readonly contentType: string | null;
-  /** With it, `token` is only an estimate, and the result has the true token. */
-  readonly placing?: JobPlacing;
-}
-
-export interface JobPlacing {
-  /** The job is due this long after the entry's log time. A job of a wall lane keeps the time in its token. */
-  readonly delayMs: number;
-  /** A node has made the id, so it cannot be taken. */
-  readonly hasNewId: boolean;
-}
-
-/** Finishes a job, and fails if no job has the token. */
-export interface FinishJobOperation {
-  readonly op: "finishJob";
-  readonly queue: string;
-  readonly token: string;
-  /** It is stored only if the job keeps its result. */
-  readonly result: Pick<Row, "value" | "contentType"> | null;
-}
-
-/**
- * Deletes a job, even if it has got another token since. A token in the lane of a group is valid only until the job is taken.
- * The result is the result of a delete.
- */
-export interface CancelJobOperation {
-  readonly op: "cancelJob";
-  readonly queue: string;
-  readonly token: string;
-  /** The time of day. With it, a job with children is halted instead (`server/domains/jobs/state/halted-parents.ts`). */
-  readonly haltMs?: number;
-}
-
-/** `jobs/job-moves.ts` explains each kind. The position of a kind is its code, so a new one comes last. */
-export const moveKinds = [
-  "",
-  "renew",
-  "back",
-  "untried",
-  "suspend",
-  "fail",
-  "expire",
-  "postpone",
-  "retry",
-  "withhold",
-] as const;
-
-export interface JobMove {
-  readonly kind: Exclude<(typeof moveKinds)[number], "">;
-  /** The lease or the delay. For a suspension, the date at which the job is due. */
-  readonly ms?: number | undefined;
-  /** The next taker gets the job as if its lease had run out. */
-  readonly isSuspect?: boolean | undefined;
-  readonly error?: string | undefined;
-  readonly errorDetail?: string | undefined;
-  readonly wakeAt?: number | undefined;
-  readonly waitsFor?: readonly string[] | undefined;
-}
-
-/** Moves the job with this token, if there is one. It cannot fail. */
-export interface MoveJobOperation {
-  readonly op: "moveJob";
-  readonly queue: string;
-  /** For a retry, the token in the queue of failed jobs. */
-  readonly token: string;
-  readonly move: JobMove;
-  /** The time of day, as the node that has got the request knows it. */
-  readonly wallMs: number;
-}
-
-/**
- * Appends a record to the steps of a job (`server/domains/jobs/state/step-records.ts`). It fails if no taken job has the token, or if the job has a record
- * in the same place. The result is the result of a put.
- */
-export interface AppendStepOperation {
-  readonly op: "appendStep";
-  readonly queue: string;
-  readonly token: string;
-  /** Only the id in the token counts, and a second record is no failure. */
-  readonly isSignal: boolean;
-  readonly line: Uint8Array;
-}
-
-export interface NextJobsResult {
-  readonly op: "nextJobs";
-  /** For each token to finish: false if no job had it. */
-  readonly finished: readonly boolean[];
-  /** The new tokens of the taken jobs, in the order in which they were due. */
-  readonly taken: readonly string[];
-  /** The tokens of due jobs that cannot be tried again, and of due schedules. Their rows are unchanged. */
-  readonly usedUp: readonly string[];
-  /** The tokens in `taken` whose jobs should run alone. It is not encoded, so it is no part of the state, and a retry lacks it. */
-  readonly suspects?: readonly string[];
-}
 
 /** It has at most one of the optional fields. Without any, the row does not expire. */
 export interface PutOperation extends NewDeadline {
@@ -198,8 +78,16 @@ export interface TouchOperation extends NewDeadline {
   readonly key: string;
 }
 
+/** The operations by domain. A domain adds a member with `declare module`, and declares each operation (`../keys/log-operation.ts`). */
+export interface Operations {
+  readonly keys: KeyOperation;
+  readonly leases: LeaseOperation;
+}
+
+export type TransactionOperation = Operations[keyof Operations];
+
 /** Numbers of type `bigint` are signed 64-bit integers. */
-export type TransactionOperation =
+export type KeyOperation =
   | PutOperation
   | TouchOperation
   | { readonly op: "delete" | "get" | "revision"; readonly key: string }
@@ -224,6 +112,10 @@ export type TransactionOperation =
   /** Stores the greater, or the smaller, of `value` and the row's number. A missing row gets `value`. */
   | { readonly op: "max" | "min"; readonly key: string; readonly value: bigint }
   | { readonly op: "append"; readonly key: string; readonly value: Uint8Array }
+  /** Puts or deletes the row `heldDatesKey`, with the result of a put or a delete. */
+  | { readonly op: "holdDates" | "resumeDates" };
+
+export type LeaseOperation =
   | { readonly op: "leaseGrant"; readonly ttlMs: number }
   | { readonly op: "leaseRenew" | "leaseRevoke"; readonly lease: number }
   /** Takes a place in the queue named `key`. */
@@ -245,23 +137,7 @@ export type TransactionOperation =
       readonly key: string;
       readonly token: number;
       readonly value: Uint8Array;
-    }
-  /** Puts or deletes the row `heldDatesKey`, with the result of a put or a delete. */
-  | { readonly op: "holdDates" | "resumeDates" }
-  | JobOperation
-  /** See `server/domains/jobs/state/job-history.ts`. It has the result of a delete. */
-  | { readonly op: "keepJobHistory" }
-  | StreamOperation
-  | AppendStepOperation;
-
-export type JobOperation =
-  | NextJobsOperation
-  | PutJobOperation
-  | CancelJobOperation
-  | FinishJobOperation
-  | MoveJobOperation
-  /** A slice of `server/domains/jobs/state/job-migration.ts`, with the result of a delete. */
-  | { readonly op: "migrateJobs" };
+    };
 
 export interface TransactionCommand {
   readonly op: "transaction";
@@ -297,7 +173,15 @@ export function readsOnly({ conditions, then, otherwise }: TransactionCommand): 
 export const isReadOperation = ({ op }: Pick<TransactionOperation, "op">): boolean =>
   op === "get" || op === "range" || op === "revision";
 
-export type TransactionOperationResult =
+/** The results of operations by domain. A domain adds a member, as it does to `Operations`. */
+export interface OperationResults {
+  readonly keys: KeyResult;
+  readonly leases: LeaseResult;
+}
+
+export type TransactionOperationResult = OperationResults[keyof OperationResults];
+
+type KeyResult =
   | { readonly op: "put"; readonly created: boolean; readonly revision: Index }
   | { readonly op: "delete"; readonly deleted: 0 | 1 }
   | { readonly op: "deleteRange"; readonly deleted: number }
@@ -308,7 +192,9 @@ export type TransactionOperationResult =
   | { readonly op: "append"; readonly value: Uint8Array; readonly revision: Index }
   /** `row` is null if the row does not exist. */
   | { readonly op: "touch"; readonly row: Row | null }
-  | { readonly op: "revision"; readonly revision: Index | null }
+  | { readonly op: "revision"; readonly revision: Index | null };
+
+type LeaseResult =
   | { readonly op: "leaseGrant"; readonly lease: Index }
   | { readonly op: "leaseRenew"; readonly ttlMs: number }
   | { readonly op: "leaseRevoke"; readonly deleted: number }
@@ -320,14 +206,7 @@ export type TransactionOperationResult =
       readonly isFirst: boolean;
     }
   | { readonly op: "leave"; readonly left: boolean }
-  | { readonly op: "setValue"; readonly revision: Index }
-  | NextJobsResult
-  | StreamResult
-  /** A repeated request makes another token, so the result has the token of the first try. */
-  | { readonly op: "putJob"; readonly token: string; readonly isAdded: boolean }
-  | { readonly op: "finishJob" }
-  /** `token` is null if the job was not found, or has failed. */
-  | { readonly op: "moveJob"; readonly isMoved: boolean; readonly token: string | null };
+  | { readonly op: "setValue"; readonly revision: Index };
 
 export interface TransactionCommandResult {
   readonly op: "transaction";
@@ -352,9 +231,3 @@ export interface FailedResult {
   /** Position of the failed operation in `then` or `otherwise`, from 0. */
   readonly position: number;
 }
-
-/** The operation may also change the state of a job (`server/domains/jobs/state/job-outputs.ts`). */
-export const isRestart = (operation: {
-  readonly op: string;
-}): operation is StreamOperation & { readonly action: "restart" } =>
-  operation.op === "stream" && (operation as StreamOperation).action === "restart";

@@ -3,7 +3,7 @@
  * bytes, so these sentences never change, even where their English could be better.
  */
 
-import { assert, unreachable } from "../../base/assert.ts";
+import { assert } from "../../base/assert.ts";
 import type { CommandResult } from "../commands/command.ts";
 import { rejectionCode, type Rejection } from "../commands/rejection.ts";
 
@@ -42,31 +42,8 @@ function releasedSentence({ reason, key, numbers: [a, b] }: Rejection): string {
       return `the value of ${keyText} would be ${a} bytes long, the most is ${b}`;
     case "resultsTooLarge":
       return `the results are more than ${a} bytes or ${b} rows; ask for less`;
-    case "jobLost":
-    case "jobUnknown":
-    case "stepStored":
-    case "stepsFull":
-    case "duplicate":
-    case "keyOfQueue":
-    case "streamUnknown":
-    case "streamDiffers":
-    case "streamType":
-    case "streamOwned":
-    case "streamOfStep":
-    case "streamKeep":
-    case "streamClosed":
-    case "streamMoved":
-    case "streamSeq":
-    case "producerFenced":
-    case "producerGap":
-    case "epochUnstarted":
-    case "tooManyElements":
-    case "tooDeep":
-    case "uncomparable":
-    case "tooManyEntries":
-      // No node of that version applies an entry with this reason.
-      return "";
     default:
-      return unreachable(reason);
+      // No node of that version applies an entry with a later reason.
+      return "";
   }
 }

@@ -16,10 +16,11 @@ import {
 } from "../rows/hidden-rows.ts";
 import { hasRoomFor, type Rows } from "../rows/rows.ts";
 import {
-  type TransactionOperation,
-  type TransactionOperationResult,
   leasedKeysMax,
   leaseKeysMax,
+  type LeaseOperation,
+  type TransactionOperation,
+  type TransactionOperationResult,
 } from "../commands/transaction.ts";
 
 const leaseGone = (lease: number): Failed => rejected("leaseGone", null, lease);
@@ -27,15 +28,9 @@ const leaseGone = (lease: number): Failed => rejected("leaseGone", null, lease);
 export const tooManyDeadlines = ({ deadlines }: Rows): Failed =>
   rejected("deadlinesFull", null, deadlines.countMax);
 
-export type LeaseOperation = Extract<
-  TransactionOperation,
-  { readonly op: "leaseGrant" | "leaseRenew" | "leaseRevoke" | "join" | "leave" | "setValue" }
->;
-
 export function runOnLeases(
-  rows: Rows,
   operation: LeaseOperation,
-  revision: Index,
+  { rows, revision }: { readonly rows: Rows; readonly revision: Index },
 ): TransactionOperationResult | Failed {
   const { op } = operation;
   switch (op) {

@@ -37,7 +37,6 @@ import {
   isPendingCall,
   isTombstone,
   keySize,
-  rowOverheadBytes,
   rowSize,
 } from "./row-sizes.ts";
 import { Overlay, type RowReader, type RowState, type Rows } from "../rows/rows.ts";
@@ -47,6 +46,7 @@ import { checksOf } from "../../domains/indexes/state/strict-indexes.ts";
 import { isHeadKey } from "../../domains/streams/state/stream-rows.ts";
 import { indexGrowthOf } from "../../domains/indexes/state/index-growth.ts";
 import { jobsOf } from "../../domains/jobs/state/job-access.ts";
+import { declarationOf } from "./log-operation.ts";
 
 /**
  * - `frees`: it makes the data smaller, or removes rows and stores little besides its idempotency key.
@@ -203,7 +203,7 @@ class Trial {
   }
 
   #skip(operations: readonly TransactionOperation[]): void {
-    for (const each of operations) this.#skippedBytes += mostBytesOf(each);
+    for (const each of operations) this.#skippedBytes += declarationOf(each).mostBytes(each);
   }
 
   /** The sizes and the purpose of a write follow from the key form of its jobs. */
@@ -371,37 +371,6 @@ class SizeChanges {
       if (row !== null) growth -= rowSize(row) - keySize(key);
     }
     return growth;
-  }
-}
-
-/** The most bytes that an operation adds, whatever the rows are. */
-function mostBytesOf(operation: TransactionOperation): number {
-  switch (operation.op) {
-    case "put":
-      return rowSize(operation);
-    case "stream":
-    case "append":
-    case "join":
-    case "setValue":
-      return rowOverheadBytes + keySize(operation.key) + operation.value.byteLength;
-    case "incr":
-    case "max":
-    case "min":
-      return rowOverheadBytes + keySize(operation.key);
-    case "putJob": {
-      const { queue, token, state, value } = operation;
-      return 3 * keySize(dueKey(queue, token)) + state.byteLength + value.byteLength;
-    }
-    case "finishJob": {
-      const { queue, token, result } = operation;
-      return keySize(dueKey(queue, token)) + (result?.value.byteLength ?? 0);
-    }
-    case "appendStep":
-      return keySize(dueKey(operation.queue, operation.token)) + operation.line.byteLength;
-    case "leaseGrant":
-      return 2 * rowOverheadBytes;
-    default:
-      return 0;
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../server/app/domains.ts";
 import { HttpGroupSource } from "../../../cmd/archive/record/http-group-source.ts";
 import { rawAnswer, RawServer } from "../../client/raw-server.ts";
 

@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../server/app/domains.ts";
 import { Archive } from "../../../cmd/archive/read/archive.ts";
 import { RestorePlanner } from "../../../cmd/archive/restore/plan.ts";
 import { withRebuiltState } from "../../../cmd/archive/restore/rebuild.ts";

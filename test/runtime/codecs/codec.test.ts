@@ -4,7 +4,7 @@ import { Buffer } from "node:buffer";
 import { decode, encode } from "@msgpack/msgpack";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import "../../../server/app/domains.ts";
+import { domains } from "../../../server/app/domains.ts";
 import { index, nodeId } from "../../../server/raft/entry.ts";
 import {
   decodeCommand,
@@ -30,7 +30,7 @@ import {
 } from "../../../server/state/commands/row.ts";
 import { afterEveryKey } from "../../../server/state/commands/key-range.ts";
 import { decodeResult, encodeResult } from "../../../server/state/commands/result-codec.ts";
-import { indexReasons, rejectionReasons } from "../../../server/state/commands/rejection.ts";
+import { rejectionReasons, storedReason } from "../../../server/state/commands/rejection.ts";
 import { rowOf } from "../../../server/state/rows/rows.ts";
 import {
   operationsMax,
@@ -39,6 +39,7 @@ import {
   transactionOf,
 } from "../../../server/state/commands/transaction.ts";
 import { Random } from "../../raft/random.ts";
+import { FormTable } from "../../../server/state/commands/operation-codec.ts";
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 const none = new Uint8Array(0);
@@ -362,8 +363,8 @@ test("the results of all operations on leases and queues come back as they were"
   assert.equal(decodeResult(encodeResult(transacted)), transacted);
   const sentence = { code: "not_found", sentence: "gone" } as const;
   const violation = { prefix: "", fields: ["a"], values: ["ä", 1.5, true], holder: null };
-  const rejections = rejectionReasons.flatMap((reason) => {
-    const always = { reason, ...(indexReasons.includes(reason) && { violation }) };
+  const rejections = rejectionReasons().flatMap((reason) => {
+    const always = { reason, ...(storedReason(reason).details && { violation }) };
     return [
       { ...always, key: null, numbers: [] },
       { ...always, key: "ключ", numbers: [-(2n ** 63n), 2n ** 63n - 1n] },
@@ -373,6 +374,21 @@ test("the results of all operations on leases and queues come back as they were"
     const failed: CommandResult = { op: "failed", why, position: 1 };
     assert.equal(decodeResult(encodeResult(failed)), failed);
   }
+});
+
+test("each code of an operation, a result or a rejection is declared once", () => {
+  const operations = domains.flatMap((domain) => Object.values(domain.operations ?? {}));
+  const reasons = domains.flatMap((domain) => Object.values(domain.rejections ?? {}));
+  const forms = operations.flatMap((each): readonly { code: number }[] => each.forms);
+  const results = operations.flatMap((each): { code: number }[] =>
+    each.result === undefined ? [] : [each.result],
+  );
+  for (const all of [forms, results, reasons])
+    assert.is(new Set(all.map(({ code }) => code)).size, all.length);
+  const table = new FormTable();
+  table.add("first", [{ code: 1, fields: {} }]);
+  assert.throws(() => table.add("second", [{ code: 1, fields: {} }]), /code 1 of second is unique/);
+  assert.throws(() => table.add("first", [{ code: 2, fields: {} }]), /one domain declares first/);
 });
 
 const leased = { key: "k", value: utf8("v"), contentType: null, lease: 7 };

@@ -4,12 +4,13 @@
  * never change.
  */
 
+import "../../../server/app/domains.ts";
 import { denoRejections } from "../../../server/domains/deno/state/deno-write.ts";
 import { rejectionReasons } from "../../../server/state/commands/rejection.ts";
 import type { Random } from "../../raft/random.ts";
 
 /** The samples have the hash of released versions, which know only the reasons before this one. */
-const releasedReasonCount = rejectionReasons.indexOf("jobLost");
+const releasedReasonCount = rejectionReasons().indexOf("jobLost");
 
 interface Sample {
   readonly value: unknown;
@@ -70,7 +71,7 @@ export class StoredSamples {
     const reason = this.#random.below(releasedReasonCount);
     const key = this.#orNull(this.#text());
     const numbers = this.#list(() => this.#integer()).slice(0, 2);
-    const rejection = { reason: rejectionReasons[reason], key, numbers };
+    const rejection = { reason: rejectionReasons()[reason], key, numbers };
     const failedChecks = this.#list(() => this.#random.below(100));
     const why = this.#random.below(denoRejections.length);
     const rejected = this.#orNull({ why: denoRejections[why], position });

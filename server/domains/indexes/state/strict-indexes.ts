@@ -24,6 +24,7 @@ import {
   fieldTextLengthMax,
   indexElementsMax,
   writtenElementsMax,
+  type FieldValue,
 } from "./field-index.ts";
 import {
   isOwnKeyOfQueue,
@@ -32,7 +33,7 @@ import {
   mayBeJobState,
 } from "../../jobs/state/job-rows.ts";
 import { compareKeys, prefixRange } from "../../../state/commands/key-range.ts";
-import type { IndexViolation, Rejection } from "../../../state/commands/rejection.ts";
+import type { Rejection } from "../../../state/commands/rejection.ts";
 import { isJobState } from "../../jobs/state/job-migration.ts";
 import type { RowReader, ValueChanges, ValueChecks } from "../../../state/rows/rows.ts";
 import {
@@ -105,6 +106,31 @@ export const indexRules: IndexRules = {
     return at < 0 ? null : { reason: "uncomparable", numbers: [BigInt(at)] };
   },
 };
+
+declare module "../../../state/commands/rejection.ts" {
+  interface RejectionReasons {
+    readonly indexes:
+      | "duplicate"
+      | "tooManyElements"
+      | "tooDeep"
+      | "tooManyEntries"
+      | "keyOfQueue"
+      | "uncomparable";
+  }
+  interface Rejection {
+    /** Set exactly for the reasons with `details` (`../rejections.ts`). */
+    readonly violation?: IndexViolation;
+  }
+}
+
+export interface IndexViolation {
+  readonly prefix: string;
+  readonly fields: readonly string[];
+  /** With `duplicate`: the value of each field. A text has at most `fieldTextLengthMax` code points. */
+  readonly values: readonly FieldValue[];
+  /** With `duplicate`: the other key with these values. Null if the caller may not read it. */
+  readonly holder: string | null;
+}
 
 interface CheckOptions {
   readonly rules: IndexRules;

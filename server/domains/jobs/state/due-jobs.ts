@@ -14,12 +14,12 @@ import {
   type JobClocks,
   type TokenParts,
 } from "./job-rows.ts";
-import { exchangeJobsMax, type NextJobsOperation } from "../../../state/commands/transaction.ts";
 import type { Rows } from "../../../state/rows/rows.ts";
 import { JobGate } from "./job-gate.ts";
 import type { TokenRange } from "./job-order.ts";
 import type { JobReader } from "./stored-jobs.ts";
 import { freePlaces } from "./taken-jobs.ts";
+import { exchangeJobsMax, type NextJobsOperation } from "./job-operations.ts";
 
 /** Maximum number of due schedules that one operation reports. */
 const schedulesMax = 16;

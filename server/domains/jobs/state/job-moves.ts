@@ -47,18 +47,7 @@ import {
   tokenOf,
 } from "./job-rows.ts";
 import { valueBytesMax } from "../../../state/commands/row.ts";
-import {
-  exchangeJobsMax,
-  type CancelJobOperation,
-  type FinishJobOperation,
-  type JobMove,
-  type JobOperation,
-  type MoveJobOperation,
-  type NextJobsOperation,
-  type NextJobsResult,
-  type PutJobOperation,
-  type TransactionOperationResult,
-} from "../../../state/commands/transaction.ts";
+import type { TransactionOperationResult } from "../../../state/commands/transaction.ts";
 import type { Rows } from "../../../state/rows/rows.ts";
 import { chooseJobs, dueTokensOf } from "./due-jobs.ts";
 import { haltedJob } from "./halted-parents.ts";
@@ -83,11 +72,24 @@ import { appendLine, endOfPages, lineOf, removePages, StepPages } from "./step-p
 import { endWithResult, reportToParent } from "./step-records.ts";
 import { isLeased, revokeEndedLeases } from "./taken-jobs.ts";
 import { countEnd } from "./job-ends.ts";
+import {
+  exchangeJobsMax,
+  type CancelJobOperation,
+  type FinishJobOperation,
+  type JobMove,
+  type JobOperation,
+  type MoveJobOperation,
+  type NextJobsOperation,
+  type NextJobsResult,
+  type PutJobOperation,
+} from "./job-operations.ts";
 
-/** The rows on which an operation on jobs runs, and the revision of its changes. Successive operations on jobs in a transaction share this object. */
+/** The rows on which an operation on jobs runs, and the revision of its changes. The operations of a transaction share this object. */
 export interface JobScope {
   readonly rows: Rows;
   readonly revision: Index;
+  /** The operation of the transaction that has run last. */
+  readonly previous?: { readonly op: string } | null;
 }
 
 export function runJobOperation(

@@ -1,6 +1,5 @@
 /** The members of `Rules` that concern jobs (`server/state/keys/newest-rules.ts`). */
 
-import type { JobOperation } from "../../../state/commands/transaction.ts";
 import type { Rows } from "../../../state/rows/rows.ts";
 import {
   DebouncedJobs,
@@ -15,6 +14,7 @@ import { jobOfOtherForm } from "./reused-ids.ts";
 import type { EntryLayer, OpenLayer } from "../../../state/keys/execute.ts";
 import type { Command } from "../../../state/commands/command.ts";
 import { mayBeOfJob } from "./job-rows.ts";
+import type { JobOperation } from "./job-operations.ts";
 
 export interface JobRules {
   /** Null if jobs are plain keys. */

@@ -19,10 +19,7 @@ import {
   type JobParent,
 } from "./job-rows.ts";
 import type { Row } from "../../../state/commands/row.ts";
-import type {
-  AppendStepOperation,
-  TransactionOperationResult,
-} from "../../../state/commands/transaction.ts";
+import type { TransactionOperationResult } from "../../../state/commands/transaction.ts";
 import type { RowReader, Rows } from "../../../state/rows/rows.ts";
 import { addSignal, laterSignalBytesMax, nextPlace } from "./job-signals.ts";
 import { jobStateIn, steppedState, untracedStateIn } from "./job-state.ts";
@@ -38,6 +35,7 @@ import {
   recordIn,
   StepPages,
 } from "./step-pages.ts";
+import type { AppendStepOperation } from "./job-operations.ts";
 
 /** Whether the job waits, runs or has failed. Its pages stay for that time. */
 export const isUnfinished = (rows: RowReader, queue: string, id: string): boolean =>

@@ -30,12 +30,7 @@
 import type { Reach } from "../../../api/operations/operation.ts";
 import { transactionAnswer } from "../../../replica/requests/command-answers.ts";
 import { isInJobGroupLane, scheduleLane } from "../state/job-rows.ts";
-import {
-  transactionOf,
-  type JobMove,
-  type MoveJobOperation,
-  type TransactionCommand,
-} from "../../../state/commands/transaction.ts";
+import { transactionOf, type TransactionCommand } from "../../../state/commands/transaction.ts";
 import { lineOf } from "../state/step-pages.ts";
 import { failedOperationIn } from "../../../store/failure-reason.ts";
 import { notApplied, type Failure, type Result } from "../../../store/failure.ts";
@@ -57,6 +52,7 @@ import { finishOf, hasToken, tokenInResults, withdrawalOf } from "./job-moves.ts
 import { JobSearch, type Waiting } from "./job-search.ts";
 import { addOccurrence } from "./schedules.ts";
 import { waitingTakesOn } from "./waiting-takes.ts";
+import type { JobMove, MoveJobOperation } from "../state/job-operations.ts";
 
 /** The time for which no worker gets a job that was withheld from an older worker. */
 const withheldMs = 2_000;

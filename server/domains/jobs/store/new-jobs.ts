@@ -15,11 +15,11 @@ import {
   wallLane,
   type JobState,
 } from "../state/job-rows.ts";
-import type { PutJobOperation } from "../../../state/commands/transaction.ts";
 import { laneOfJobGroup } from "../state/job-groups.ts";
 import { firstReusedId, idInKeys, stemOf } from "../state/reused-ids.ts";
 import { shownValue } from "../../../store/failure.ts";
 import type { FurtherName, HeldName, JobOptions, NewJob } from "./job-port.ts";
+import type { PutJobOperation } from "../state/job-operations.ts";
 
 /** The detail of an error. `segments` says how many the name needs, such as "2 segments". */
 export const queueWithoutShardKey = (queue: string, segments: string): string =>

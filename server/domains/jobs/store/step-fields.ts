@@ -10,11 +10,11 @@ import {
   stepValueBytesMax,
   type StepRecord,
 } from "../../../../client/wire/step-records.ts";
-import type { AppendStepOperation } from "../../../state/commands/transaction.ts";
 import { lineOf } from "../state/step-pages.ts";
 import { badRequest, type Failure } from "../../../store/failure.ts";
 import { countField, documented, optionalField, type ValuesOf } from "../../../store/field.ts";
 import { jobNameField } from "./job-fields.ts";
+import type { AppendStepOperation } from "../state/job-operations.ts";
 
 export const stepNameField = jobNameField(stepNameBytesMax, "NAME");
 

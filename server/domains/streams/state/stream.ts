@@ -4,6 +4,34 @@ import { ttlMsMax } from "../../../state/commands/command.ts";
 import { dateMsMax } from "../../../state/commands/dates.ts";
 import { bytesPerUnit, isKey, type Reader, type Writer } from "../../../state/commands/msgpack.ts";
 import { contentTypeBytesMax, noBytes, valueBytesMax } from "../../../state/commands/row.ts";
+import type { Codec } from "../../../state/commands/codecs.ts";
+
+declare module "../../../state/commands/transaction.ts" {
+  interface Operations {
+    readonly streams: StreamOperation;
+  }
+  interface OperationResults {
+    readonly streams: StreamResult;
+  }
+}
+
+declare module "../../../state/commands/rejection.ts" {
+  interface RejectionReasons {
+    readonly streams:
+      | "streamUnknown"
+      | "streamDiffers"
+      | "streamType"
+      | "streamOwned"
+      | "streamClosed"
+      | "streamMoved"
+      | "streamSeq"
+      | "streamOfStep"
+      | "streamKeep"
+      | "producerFenced"
+      | "producerGap"
+      | "epochUnstarted";
+  }
+}
 
 /** Maximum bytes of the name of a stream. */
 export const streamNameBytesMax = 1_024;
@@ -81,6 +109,12 @@ export interface StreamOperation {
 export const isLargeAppend = (operation: { readonly op: string }): boolean =>
   operation.op === "stream" && (operation as StreamOperation).value.length > valueBytesMax;
 
+/** A restart may also make the stream the output of a job. */
+export const isRestart = (operation: {
+  readonly op: string;
+}): operation is StreamOperation & { readonly action: "restart" } =>
+  operation.op === "stream" && (operation as StreamOperation).action === "restart";
+
 export const streamOperation = (
   key: string,
   action: StreamOperation["action"],
@@ -100,9 +134,17 @@ export interface StreamResult {
   readonly repeatedThrough: number | null;
 }
 
-/** Maximum bytes of the fields, besides `key`, `value` and `contentType`. */
-export const streamFieldBytes = ({ seq, owner, producer }: StreamOperation): number =>
-  112 + [seq, owner, producer?.id].join("").length * bytesPerUnit;
+/** Maximum bytes of an operation or a result besides its texts and its value. */
+const overheadBytes = 176;
+
+export const streamOperationCodec: Codec<StreamOperation> = {
+  bytes: ({ key, value, contentType, seq, owner, producer }) =>
+    overheadBytes +
+    value.byteLength +
+    [key, contentType, seq, owner, producer?.id].join("").length * bytesPerUnit,
+  write: writeStreamOperation,
+  read: readStreamOperation,
+};
 
 function writeOffset(writer: Writer, offset: Offset | null): void {
   writer.countOrNil(offset?.start ?? null);
@@ -114,7 +156,7 @@ function readOffset(reader: Reader, max?: number): Offset | null {
   return start === null ? null : { start, at: reader.count(max) };
 }
 
-export function writeStreamOperation(writer: Writer, operation: StreamOperation): void {
+function writeStreamOperation(writer: Writer, operation: StreamOperation): void {
   const { key, action, value, contentType, closes, idleMs, dateMs, keepMs, producer } = operation;
   writer.text(key).byte(actions.indexOf(action)).bytes(value).textOrNil(contentType);
   writer.boolean(closes).countOrNil(idleMs).countOrNil(dateMs).countOrNil(keepMs);
@@ -125,12 +167,11 @@ export function writeStreamOperation(writer: Writer, operation: StreamOperation)
   if (producer !== null) writer.count(producer.epoch).count(producer.seq);
 }
 
-/** Null if only a later version knows the action. */
-export function readStreamOperation(reader: Reader): StreamOperation | null {
+function readStreamOperation(reader: Reader): StreamOperation {
   const key = reader.text(streamNameBytesMax);
   if (!isKey(key)) reader.fail();
-  const action = reader.oneOf(actions);
-  if (action === null) return null;
+  // At an unknown action, the reader has failed.
+  const action = reader.oneOf(actions) ?? "create";
   const label = (): string | null => reader.textOrNil(streamLabelBytesMax);
   const fields = {
     value: reader.bytes(streamAppendBytesMax),
@@ -149,15 +190,17 @@ export function readStreamOperation(reader: Reader): StreamOperation | null {
   return { op: "stream", key: key ?? "", action, ...fields, producer };
 }
 
-export function writeStreamResult(writer: Writer, result: StreamResult): void {
-  writeOffset(writer, result.tail);
-  writer.boolean(result.isCreated).boolean(result.isClosed).countOrNil(result.repeatedThrough);
-}
-
-export const readStreamResult = (reader: Reader): StreamResult => ({
-  op: "stream",
-  tail: readOffset(reader),
-  isCreated: reader.boolean(),
-  isClosed: reader.boolean(),
-  repeatedThrough: reader.countOrNil(),
-});
+export const streamResultCodec: Codec<StreamResult> = {
+  bytes: () => overheadBytes,
+  write(writer, result) {
+    writeOffset(writer, result.tail);
+    writer.boolean(result.isCreated).boolean(result.isClosed).countOrNil(result.repeatedThrough);
+  },
+  read: (reader) => ({
+    op: "stream",
+    tail: readOffset(reader),
+    isCreated: reader.boolean(),
+    isClosed: reader.boolean(),
+    repeatedThrough: reader.countOrNil(),
+  }),
+};

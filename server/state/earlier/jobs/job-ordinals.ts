@@ -16,9 +16,9 @@ import {
   type TokenParts,
 } from "../../../domains/jobs/state/job-rows.ts";
 import type { KeyRange } from "../../commands/key-range.ts";
-import type { PutJobOperation } from "../../commands/transaction.ts";
 import type { Rows } from "../../rows/rows.ts";
 import type { QueuedJob } from "../../../domains/jobs/state/job-record.ts";
+import type { PutJobOperation } from "../../../domains/jobs/state/job-operations.ts";
 
 /** Maximum number of keys that the search for the last job looks at. A program may have put other keys among the jobs. */
 const scannedKeysMax = 16;

@@ -82,7 +82,7 @@ export const jobRulesOf = (rules: KeyedRules): JobRules => ({
     const { rows, revision } = scope;
     const { op } = operation;
     const entry = { revision, rules };
-    if (op !== "putJob") ordinalsOf.delete(scope);
+    if (scope.previous?.op !== "putJob") ordinalsOf.delete(scope);
     if (op === "nextJobs") return nextJobs(rows, operation, entry);
     if (op === "finishJob")
       return finishJob(rows, operation, entry) ? { op } : rejected("jobLost", null);

@@ -10,11 +10,6 @@ import {
   tokenOfDueKey,
 } from "../../../domains/jobs/state/job-rows.ts";
 import { valueBytesMax } from "../../commands/row.ts";
-import {
-  exchangeJobsMax,
-  type NextJobsOperation,
-  type NextJobsResult,
-} from "../../commands/transaction.ts";
 import { DueJobs, type DueJob } from "./due-jobs.ts";
 import { putState, queued, releaseJobGroups, removeState } from "./indexed-jobs.ts";
 import { JobGate } from "../../../domains/jobs/state/job-gate.ts";
@@ -22,6 +17,11 @@ import type { JobEntry } from "./keyed-rules.ts";
 import { isSuspect, isUsedUp } from "../../../domains/jobs/state/job-state.ts";
 import type { Rows } from "../../rows/rows.ts";
 import { freePlaces, revokeEndedLeases } from "../../../domains/jobs/state/taken-jobs.ts";
+import {
+  exchangeJobsMax,
+  type NextJobsOperation,
+  type NextJobsResult,
+} from "../../../domains/jobs/state/job-operations.ts";
 
 /** Maximum number of due schedules that one operation reports. */
 const schedulesMax = 16;

@@ -1,7 +1,6 @@
 /** Chooses the id of a job with `idUntil` among jobs that are keys, by the rules of `server/domains/jobs/state/reused-ids.ts`. */
 
 import { dueKey, jobValueKey, partsOfToken } from "../../../domains/jobs/state/job-rows.ts";
-import type { PutJobOperation } from "../../commands/transaction.ts";
 import { recordKeyOf, tokenInRecord } from "../../../domains/jobs/state/job-record.ts";
 import { hasBegun } from "../../../domains/jobs/state/job-state.ts";
 import {
@@ -12,6 +11,7 @@ import {
 } from "../../../domains/jobs/state/reused-ids.ts";
 import type { RowReader } from "../../rows/rows.ts";
 import type { KeyedRules } from "./keyed-rules.ts";
+import type { PutJobOperation } from "../../../domains/jobs/state/job-operations.ts";
 
 /** The token with which a job is added. If another job holds the id, the token has the id in the keys of that job, so `putJob` adds nothing. */
 export function tokenToAdd(

@@ -13,12 +13,7 @@ import {
   jobValueKey,
   partsOfToken,
 } from "../../../domains/jobs/state/job-rows.ts";
-import type {
-  CancelJobOperation,
-  FinishJobOperation,
-  PutJobOperation,
-  TransactionOperationResult,
-} from "../../commands/transaction.ts";
+import type { TransactionOperationResult } from "../../commands/transaction.ts";
 import { tokenAfterRelease } from "../../../domains/jobs/state/job-groups.ts";
 import { queued, removeState } from "./indexed-jobs.ts";
 import { recordKeyOf, tokenInRecord } from "../../../domains/jobs/state/job-record.ts";
@@ -28,6 +23,11 @@ import type { JobOrdinals } from "./job-ordinals.ts";
 import { endWithResult, reportToParent } from "../../../domains/jobs/state/step-records.ts";
 import type { Rows } from "../../rows/rows.ts";
 import { countEnd } from "../../../domains/jobs/state/job-ends.ts";
+import type {
+  CancelJobOperation,
+  FinishJobOperation,
+  PutJobOperation,
+} from "../../../domains/jobs/state/job-operations.ts";
 
 const json = "application/json";
 

@@ -13,7 +13,6 @@ import {
 import { prefixRange } from "../../../../../server/state/commands/key-range.ts";
 import type { Row } from "../../../../../server/state/commands/row.ts";
 import type {
-  PutJobOperation,
   TransactionCommand,
   TransactionCondition,
   TransactionOperation,
@@ -28,6 +27,7 @@ import {
 import { lineOf } from "../../../../../server/domains/jobs/state/step-pages.ts";
 import type { JobOptions } from "../../../../../server/domains/jobs/store/job-port.ts";
 import * as moves from "./key-moves.ts";
+import type { PutJobOperation } from "../../../../../server/domains/jobs/state/job-operations.ts";
 
 export const queues = ["q", "q/failed"];
 const queue = "q";

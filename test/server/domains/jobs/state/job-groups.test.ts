@@ -22,10 +22,9 @@ import {
 } from "../../../../../server/domains/jobs/state/job-rows.ts";
 import { prefixRange } from "../../../../../server/state/commands/key-range.ts";
 import type { Row } from "../../../../../server/state/commands/row.ts";
-import {
-  type NextJobsResult,
-  type TransactionCommandResult,
-  type TransactionOperation,
+import type {
+  TransactionCommandResult,
+  TransactionOperation,
 } from "../../../../../server/state/commands/transaction.ts";
 import {
   jobGroupIn,
@@ -44,6 +43,7 @@ import type { JobOptions } from "../../../../../server/domains/jobs/store/job-po
 import { keyedFeatures } from "../../../state/earlier-features.ts";
 import { firstTokenOf, putJobInOrder } from "../../../../../server/domains/jobs/store/new-jobs.ts";
 import { inKeyForm } from "./key-form.ts";
+import type { NextJobsResult } from "../../../../../server/domains/jobs/state/job-operations.ts";
 
 const idOf = (token: string): string => partsOfToken(token)?.id ?? "";
 

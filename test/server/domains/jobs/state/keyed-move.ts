@@ -14,13 +14,13 @@ import {
 } from "../../../../../server/domains/jobs/state/job-rows.ts";
 import type { Row } from "../../../../../server/state/commands/row.ts";
 import type {
-  MoveJobOperation,
   TransactionCommand,
   TransactionOperation,
 } from "../../../../../server/state/commands/transaction.ts";
 import { destinationOf } from "../../../../../server/domains/jobs/state/job-moves.ts";
 import { keptMsOf } from "../../../../../server/domains/jobs/state/job-state.ts";
 import { hasToken, remove } from "../../../../../server/domains/jobs/store/job-moves.ts";
+import type { MoveJobOperation } from "../../../../../server/domains/jobs/state/job-operations.ts";
 
 export interface KeyedJob {
   /** Null if no job has the token. The transaction then says so. */

@@ -1,0 +1,196 @@
+/** The operations of transactions on keys, and the reasons for which they fail. */
+
+import type { Rejections } from "../../replica/requests/rejection-text.ts";
+import * as codec from "../../state/commands/codecs.ts";
+import {
+  keyForm,
+  putForms,
+  putResultForm,
+  rowCodec,
+  touchForms,
+} from "../../state/commands/key-forms.ts";
+import type { KeyRange } from "../../state/commands/key-range.ts";
+import { keyBytesMax } from "../../state/commands/row.ts";
+import { rangeRowsMax, type KeyOperation } from "../../state/commands/transaction.ts";
+import {
+  holdDates,
+  resumeDates,
+  runAppend,
+  runDelete,
+  runDeleteRange,
+  runGet,
+  runGetDelete,
+  runOnNumber,
+  runPut,
+  runRange,
+  runRevision,
+  runTouch,
+} from "../../state/keys/key-operations.ts";
+import {
+  addsNothing,
+  administers,
+  readsKey,
+  writesKey,
+  type LogOperations,
+} from "../../state/keys/log-operation.ts";
+import { keySize, rowOverheadBytes, rowSize } from "../../state/keys/row-sizes.ts";
+
+const { key, value, integer, revision, orNull } = codec;
+
+/** The bound of a range may be a little longer than the longest key. */
+const bound = codec.text(keyBytesMax + 8);
+const range = codec.record<KeyRange>({ start: bound, end: bound });
+const rowCount = codec.count(rangeRowsMax);
+const row = orNull(rowCodec);
+const increment = { key, by: integer, min: orNull(integer), max: orNull(integer) };
+
+const reads = { ...readsKey, fitsInBatch: true, mostBytes: addsNothing };
+const writes = { ...writesKey, fitsInBatch: true, mostBytes: addsNothing };
+const onRange = { keys: () => [], mostBytes: addsNothing };
+const onNumber = {
+  ...writes,
+  run: runOnNumber,
+  mostBytes: (operation: { readonly key: string }) => rowOverheadBytes + keySize(operation.key),
+};
+
+export const keyOperations: LogOperations<KeyOperation> = {
+  put: {
+    ...writes,
+    forms: putForms,
+    result: putResultForm,
+    run: runPut,
+    mostBytes: rowSize,
+    failsEarly: true,
+  },
+  get: {
+    ...reads,
+    forms: [keyForm("get", 3)],
+    result: { code: 3, fields: { row } },
+    run: runGet,
+  },
+  delete: {
+    ...writes,
+    forms: [keyForm("delete", 2)],
+    result: { code: 2, fields: { deleted: codec.count(1) as codec.Codec<0 | 1> } },
+    run: runDelete,
+  },
+  getdel: {
+    ...writes,
+    forms: [keyForm("getdel", 4)],
+    result: { code: 4, fields: { row } },
+    run: runGetDelete,
+  },
+  revision: {
+    ...reads,
+    forms: [keyForm("revision", 5)],
+    result: { code: 5, fields: { revision: orNull(revision) } },
+    run: runRevision,
+  },
+  deleteRange: {
+    ...onRange,
+    forms: [{ code: 6, fields: { range, limit: orNull(rowCount) } }],
+    result: { code: 6, fields: { deleted: rowCount } },
+    run: runDeleteRange,
+    rights: (operation) => ({ action: "write", range: operation.range }),
+    failsEarly: true,
+  },
+  range: {
+    ...onRange,
+    forms: [{ code: 7, fields: { range, limit: rowCount } }],
+    result: { code: 7, fields: { more: codec.flag, rows: codec.list(rangeRowsMax, rowCodec) } },
+    run: runRange,
+    rights: (operation) => ({ action: "read", range: operation.range }),
+  },
+  incr: {
+    ...onNumber,
+    forms: [
+      { code: 8, when: ({ ttlMs }) => ttlMs === undefined, fields: increment },
+      { code: 13, fields: { ...increment, ttlMs: codec.ttlMs } },
+    ],
+    result: { code: 8, fields: { value: integer, revision } },
+    failsEarly: true,
+  },
+  max: {
+    ...onNumber,
+    forms: [{ code: 9, fields: { key, value: integer } }],
+    result: { code: 9, fields: { value: integer, revision } },
+  },
+  min: {
+    ...onNumber,
+    forms: [{ code: 10, fields: { key, value: integer } }],
+    result: { code: 10, fields: { value: integer, revision } },
+  },
+  append: {
+    ...writes,
+    forms: [{ code: 11, fields: { key, value } }],
+    result: { code: 11, fields: { value, revision } },
+    run: runAppend,
+    mostBytes: (operation) => onNumber.mostBytes(operation) + operation.value.byteLength,
+  },
+  touch: {
+    ...writes,
+    forms: touchForms,
+    result: { code: 12, fields: { row } },
+    run: runTouch,
+  },
+  holdDates: {
+    ...administers,
+    forms: [{ code: 30, fields: {} }],
+    run: holdDates,
+    mostBytes: addsNothing,
+  },
+  resumeDates: {
+    ...administers,
+    forms: [{ code: 31, fields: {} }],
+    run: resumeDates,
+    mostBytes: addsNothing,
+  },
+};
+
+export const keyRejections: Rejections<"keys"> = {
+  deadlinesFull: {
+    code: 0,
+    field: "ttl",
+    text: (_, max) => `there are already ${max} keys with a TTL and leases, the maximum`,
+  },
+  rangeTooLarge: {
+    code: 5,
+    failure: "too_large",
+    field: "limit",
+    text: (_, max) =>
+      `the range has more than ${max} rows, the maximum for one deletion; name a smaller range or a limit`,
+  },
+  notAnInteger: {
+    code: 6,
+    field: "key",
+    text: (name) => `the value of ${name} is not a decimal integer of 64 bits`,
+  },
+  integerOverflow: {
+    code: 7,
+    field: "by",
+    text: (name) => `the result for ${name} is not an integer of 64 bits`,
+  },
+  belowMinimum: {
+    code: 8,
+    field: "min",
+    text: (name, number, min) => `${name} is ${number} and would be below ${min}`,
+  },
+  aboveMaximum: {
+    code: 9,
+    field: "max",
+    text: (name, number, max) => `${name} is ${number} and would be above ${max}`,
+  },
+  valueTooLong: {
+    code: 10,
+    failure: "too_large",
+    field: "value",
+    text: (name, bytes, max) =>
+      `the value of ${name} would have ${bytes} bytes; the maximum is ${max}`,
+  },
+  resultsTooLarge: {
+    code: 11,
+    failure: "too_large",
+    text: (_, bytesMax, rowsMax) =>
+      `the results have more than ${bytesMax} bytes or ${rowsMax} rows; ask for less`,
+  },
+};
