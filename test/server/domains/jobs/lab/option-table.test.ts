@@ -94,7 +94,7 @@ const ways: Readonly<Record<string, Way>> = {
   "a method": { add: (lab, queue, options) => lab.get(sender, "a").add(queue, options) },
   "a schedule": {
     takes: ({ isOfSchedules }) => isOfSchedules,
-    add: ({ kv }, queue, options) => kv.jobs(queue).schedule("s", { every: "1s" }, "v", options),
+    add: ({ kv }, queue, options) => kv.jobs(queue).schedule("s", { every: "100ms" }, "v", options),
   },
   HTTP: {
     add: (lab, queue, options) => post(lab, `/v1/jobs/${queue}`, { value: "v", ...options }),
@@ -117,7 +117,7 @@ const ways: Readonly<Record<string, Way>> = {
   "the command job schedule": {
     takes: ({ help, isOfSchedules }) => help !== undefined && isOfSchedules,
     add: (lab, queue, options) =>
-      command(lab, `job schedule ${queue} s v --every 1s ${flagsOf(options)}`),
+      command(lab, `job schedule ${queue} s v --every 100ms ${flagsOf(options)}`),
   },
 };
 
@@ -126,7 +126,7 @@ async function storedJob(lab: Lab, queue: string): Promise<string> {
   const jobs = lab.kv.jobs(queue);
   const all = async (state: "due" | "delayed" | "taken") => Array.fromAsync(jobs.list(state));
   // A child comes later, and a schedule adds its job only when a worker asks.
-  if ((await all("delayed")).length === 0) await jobs.take({ wait: "1100ms", ttl: "1h" });
+  if ((await all("delayed")).length === 0) await jobs.take({ wait: "200ms", ttl: "1h" });
   const [info] = [...(await all("taken")), ...(await all("delayed"))];
   const { state, priority, contentType } = must(info, `${queue} has a job`);
   const rows = await Array.fromAsync(lab.kv.list({ prefix: `${queue}/due/` }));
