@@ -11,6 +11,7 @@ import {
   streamResultCodec,
   type StreamOperation,
 } from "./state/stream.ts";
+import { valueBytesMax } from "../../state/commands/row.ts";
 
 export const streamOperations: LogOperations<StreamOperation> = {
   stream: {
@@ -23,6 +24,10 @@ export const streamOperations: LogOperations<StreamOperation> = {
     // A reader renews the sliding time to live.
     rights: ({ key, action }) => ({ action: action === "renew" ? "read" : "write", key }),
     mostBytes: ({ key, value }) => rowOverheadBytes + keySize(key) + value.byteLength,
+    needsFeature: ({ value }) =>
+      value.length > valueBytesMax
+        ? { feature: "release-3", subject: "an append above 1 MiB" }
+        : null,
     fitsInBatch: true,
     failsEarly: true,
   },

@@ -19,7 +19,7 @@
  *     }
  *
  * The bytes and the effect of a released operation never change, because every node must apply old entries in the same way. A
- * node stops at a code that it does not know, so a new code needs a log feature (`../features/known-features.ts`).
+ * node stops at a code that it does not know, so a new code needs a log feature (`needsFeature`).
  */
 
 import { must } from "../../base/assert.ts";
@@ -35,6 +35,7 @@ import type {
 import type { Rows } from "../rows/rows.ts";
 import type { Rules } from "./newest-rules.ts";
 import type { TransactionRun } from "./transaction-run.ts";
+import type { Feature } from "../features/known-features.ts";
 
 export interface LogOperation<T, Result> extends EncodedOperation<T, Result> {
   /** It must depend only on its arguments. If it fails, the transaction changes nothing. */
@@ -47,6 +48,8 @@ export interface LogOperation<T, Result> extends EncodedOperation<T, Result> {
   readonly tracedKeys?: (operation: T) => readonly string[];
   /** The most bytes that it adds to the data, whatever the rows are (`write-effect.ts`). */
   readonly mostBytes: (operation: T) => number;
+  /** The log feature without which an older node would not apply this operation. The store rejects it until that feature is in force. */
+  readonly needsFeature?: (operation: T) => NeededFeature | null;
   /** It can fail only before its first change. So it needs no overlay if it is the only write of its transaction. */
   readonly failsEarly?: boolean;
   /** It cannot fail. A transaction needs no overlay if all its operations are of this kind, and pass this test. */
@@ -55,6 +58,12 @@ export interface LogOperation<T, Result> extends EncodedOperation<T, Result> {
   readonly runsFirst?: (run: TransactionRun) => boolean;
   /** Is called if the operation is in `then`, and a condition does not hold. A failure keeps `otherwise` from running. */
   readonly whenSkipped?: (operation: T, rows: Rows, rules: Rules) => Failed | null;
+}
+
+export interface NeededFeature {
+  readonly feature: Feature;
+  /** Begins the message of the rejection, such as `an append above 1 MiB`. */
+  readonly subject: string;
 }
 
 /** A right on a key, on all keys with a prefix, or on a range. */

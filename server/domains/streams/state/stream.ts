@@ -106,9 +106,6 @@ export interface StreamOperation {
   readonly producer: Producer | null;
 }
 
-export const isLargeAppend = (operation: { readonly op: string }): boolean =>
-  operation.op === "stream" && (operation as StreamOperation).value.length > valueBytesMax;
-
 /** A restart may also make the stream the output of a job. */
 export const isRestart = (operation: {
   readonly op: string;
