@@ -4,14 +4,12 @@ import type { Domain } from "../domain.ts";
 import { denoDeclarations } from "./routes/operations.ts";
 import { denoCommand } from "./state/deno-execution.ts";
 import { denoResultCodec } from "./state/deno-codec.ts";
-import { denoWriteNeeds } from "./state/deno-needs.ts";
 import { port } from "./store/port.ts";
 import { denoRows } from "./rows.ts";
 
 export const deno: Domain = {
   name: "deno",
   rows: denoRows,
-  needs: denoWriteNeeds,
   keyspaceDeclarations: denoDeclarations,
   port,
   commands: [denoCommand],

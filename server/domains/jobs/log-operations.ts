@@ -23,6 +23,7 @@ import { laterSignalBytesMax } from "./state/job-signals.ts";
 import { appendStep } from "./state/step-records.ts";
 import { lostJobFailure, rightsOnJobs } from "./state/transaction-rule.ts";
 import { lostJob, unknownJob } from "./store/job-port.ts";
+import { rehearsedJob, rehearseExchange, rehearseSlice } from "./state/job-hints.ts";
 
 const { flag } = codec;
 const tokens = codec.list(exchangeJobsMax, tokenCodec);
@@ -39,11 +40,17 @@ const runOnJobs = (operation: JobOperation, run: TransactionRun) =>
   run.rules.jobs.run(run, operation);
 
 const keysOfQueue = ({ queue }: { readonly queue: string }): string[] => [duePrefix(queue)];
-const onQueue = { rights: rightsOnJobs, keys: keysOfQueue, mostBytes: addsNothing };
+const onQueue = {
+  ...rehearsedJob,
+  rights: rightsOnJobs,
+  keys: keysOfQueue,
+  mostBytes: addsNothing,
+};
 const writing = (prefix: string): Right => ({ action: "write", prefix });
 
 export const jobOperations: LogOperations<AnyJobOperation> = {
   putJob: {
+    ...rehearsedJob,
     forms: putJobForms,
     result: { code: 20, fields: { token: tokenCodec, isAdded: flag } },
     run: runOnJobs,
@@ -81,6 +88,7 @@ export const jobOperations: LogOperations<AnyJobOperation> = {
       { action: finish.length === 0 ? "read" : "write", prefix: jobValueKey(queue, "") },
     ],
     failsEarly: true,
+    others: rehearseExchange,
   },
   finishJob: {
     ...onQueue,
@@ -134,6 +142,7 @@ export const jobOperations: LogOperations<AnyJobOperation> = {
     run: runOnJobs,
     mostBytes: addsNothing,
     failsEarly: true,
+    others: rehearseSlice,
   },
   keepJobHistory: {
     ...administers,

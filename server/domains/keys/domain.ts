@@ -3,14 +3,12 @@
 import type { HttpOperation } from "../../api/operations/operation.ts";
 import type { Domain } from "../domain.ts";
 import { keyDeclarations } from "./operations.ts";
-import { keyNeeds } from "../../state/keys/key-needs.ts";
 import { heldDatesKey } from "../../state/rows/hidden-rows.ts";
 import { keyOperations, keyRejections } from "./log-operations.ts";
 
 export const keys = (addJob: HttpOperation): Domain => ({
   name: "keys",
   rows: [{ prefix: heldDatesKey, owner: null, export: "derived", split: "copy" }],
-  needs: keyNeeds,
   operations: keyOperations,
   rejections: keyRejections,
   keyspaceDeclarations: keyDeclarations(addJob),

@@ -34,6 +34,10 @@ import {
   type LogOperations,
 } from "../../state/keys/log-operation.ts";
 import { keySize, rowOverheadBytes, rowSize } from "../../state/keys/row-sizes.ts";
+import { expiresMsOf, type NewDeadline } from "../../state/commands/dates.ts";
+import { noRows, type Names } from "../../state/keys/declared-needs.ts";
+import { addLease, namingKey, rangeNeed, smallRow } from "../../state/keys/key-needs.ts";
+import { heldDatesKey } from "../../state/rows/hidden-rows.ts";
 
 const { key, value, integer, revision, orNull } = codec;
 
@@ -44,14 +48,18 @@ const rowCount = codec.count(rangeRowsMax);
 const row = orNull(rowCodec);
 const increment = { key, by: integer, min: orNull(integer), max: orNull(integer) };
 
-const reads = { ...readsKey, fitsInBatch: true, mostBytes: addsNothing };
-const writes = { ...writesKey, fitsInBatch: true, mostBytes: addsNothing };
+const reads = { ...readsKey, others: noRows, fitsInBatch: true, mostBytes: addsNothing };
+const writes = { ...writesKey, others: noRows, fitsInBatch: true, mostBytes: addsNothing };
 const onRange = { keys: () => [], mostBytes: addsNothing };
 const onNumber = {
   ...writes,
   run: runOnNumber,
+  names: namingKey(smallRow),
   mostBytes: (operation: { readonly key: string }) => rowOverheadBytes + keySize(operation.key),
 };
+
+const nameWithDeadline = (operation: { readonly key: string } & NewDeadline, names: Names): void =>
+  names.key(operation.key, { ...smallRow, expiresMs: expiresMsOf(operation, names.timeMs) });
 
 export const keyOperations: LogOperations<KeyOperation> = {
   put: {
@@ -61,6 +69,18 @@ export const keyOperations: LogOperations<KeyOperation> = {
     run: runPut,
     mostBytes: rowSize,
     failsEarly: true,
+    names(put, names) {
+      const expiresMs = expiresMsOf(put, names.timeMs);
+      names.key(put.key, {
+        valueBytes: put.value.byteLength,
+        expiresMs,
+        lease: put.lease,
+        value: put.value,
+      });
+    },
+    others({ lease }, list) {
+      if (lease !== undefined) addLease(list, lease, "count");
+    },
   },
   get: {
     ...reads,
@@ -73,12 +93,14 @@ export const keyOperations: LogOperations<KeyOperation> = {
     forms: [keyForm("delete", 2)],
     result: { code: 2, fields: { deleted: codec.count(1) as codec.Codec<0 | 1> } },
     run: runDelete,
+    names: namingKey("delete"),
   },
   getdel: {
     ...writes,
     forms: [keyForm("getdel", 4)],
     result: { code: 4, fields: { row } },
     run: runGetDelete,
+    names: namingKey("delete"),
   },
   revision: {
     ...reads,
@@ -93,6 +115,8 @@ export const keyOperations: LogOperations<KeyOperation> = {
     run: runDeleteRange,
     rights: (operation) => ({ action: "write", range: operation.range }),
     failsEarly: true,
+    others: (operation, list) =>
+      list.add(rangeNeed(operation.range, operation.limit ?? rangeRowsMax, "delete")),
   },
   range: {
     ...onRange,
@@ -100,6 +124,7 @@ export const keyOperations: LogOperations<KeyOperation> = {
     result: { code: 7, fields: { more: codec.flag, rows: codec.list(rangeRowsMax, rowCodec) } },
     run: runRange,
     rights: (operation) => ({ action: "read", range: operation.range }),
+    others: (operation, list) => list.add(rangeNeed(operation.range, operation.limit, "read")),
   },
   incr: {
     ...onNumber,
@@ -109,6 +134,7 @@ export const keyOperations: LogOperations<KeyOperation> = {
     ],
     result: { code: 8, fields: { value: integer, revision } },
     failsEarly: true,
+    names: nameWithDeadline,
   },
   max: {
     ...onNumber,
@@ -126,24 +152,31 @@ export const keyOperations: LogOperations<KeyOperation> = {
     result: { code: 11, fields: { value, revision } },
     run: runAppend,
     mostBytes: (operation) => onNumber.mostBytes(operation) + operation.value.byteLength,
+    names: (operation, names) =>
+      names.key(operation.key, { ...smallRow, value: operation.value, isAppended: true }),
   },
   touch: {
     ...writes,
     forms: touchForms,
     result: { code: 12, fields: { row } },
     run: runTouch,
+    names: nameWithDeadline,
   },
   holdDates: {
     ...administers,
     forms: [{ code: 30, fields: {} }],
     run: holdDates,
     mostBytes: addsNothing,
+    names: (_, names) => names.key(heldDatesKey, smallRow),
+    others: noRows,
   },
   resumeDates: {
     ...administers,
     forms: [{ code: 31, fields: {} }],
     run: resumeDates,
     mostBytes: addsNothing,
+    names: (_, names) => names.key(heldDatesKey, "delete"),
+    others: noRows,
   },
 };
 

@@ -2,14 +2,12 @@
 
 import type { Domain } from "../domain.ts";
 import { leaseDeclarations } from "./operations.ts";
-import { leaseNeeds } from "../../state/keys/key-needs.ts";
 import { leaseRows } from "./rows.ts";
 import { leaseOperations, leaseRejections } from "./log-operations.ts";
 
 export const leases: Domain = {
   name: "leases",
   rows: leaseRows,
-  needs: leaseNeeds,
   operations: leaseOperations,
   rejections: leaseRejections,
   keyspaceDeclarations: leaseDeclarations,

@@ -12,6 +12,7 @@ import {
   type StreamOperation,
 } from "./state/stream.ts";
 import { valueBytesMax } from "../../state/commands/row.ts";
+import { headKey } from "./state/stream-rows.ts";
 
 export const streamOperations: LogOperations<StreamOperation> = {
   stream: {
@@ -30,6 +31,8 @@ export const streamOperations: LogOperations<StreamOperation> = {
         : null,
     fitsInBatch: true,
     failsEarly: true,
+    names: ({ key }, names) => names.key(headKey(key), { valueBytes: 150 }),
+    others: (_, list) => list.rehearse(3, true),
   },
 };
 

@@ -1,12 +1,13 @@
 /**
- * What a domain declares about the rows of its operations. All of it is optional.
+ * What a domain declares about the rows of its work: `WorkNeeds` in each operation or command, and `DomainNeeds`. All of it is optional.
  *
  * - The *names* of an operation are the keys that it finds missing after their deadline (`named-keys.ts`). Results depend on them.
  * - All other members are hints for the prefetch (`../needs.ts`), and no result depends on them. Work without a hint is rehearsed.
  */
 
+import { must } from "../../base/assert.ts";
 import { domainTable } from "../../base/domain-tables.ts";
-import type { Command } from "../commands/command.ts";
+import type { Command, ExpireCommand } from "../commands/command.ts";
 import type { TransactionCondition, TransactionOperation } from "../commands/transaction.ts";
 import type { KeyNeed, Need, RangeNeed, Stages } from "../port/prefetch.ts";
 import type { RowReader } from "../rows/rows.ts";
@@ -16,8 +17,6 @@ export interface DeclaresNeeds {
 }
 
 export interface DomainNeeds {
-  /** By `op`: the operations of transactions, and whole commands. */
-  readonly operations?: { readonly [Op in Work["op"]]?: WorkNeeds<Work & { readonly op: Op }> };
   /** Adds the rows that the domain keeps behind a listed key, in a listed range, or for the sweep of deadlines. */
   readonly behindKey?: (need: KeyNeed, list: NeedList) => void;
   readonly behindRange?: (need: RangeNeed, list: NeedList) => void;
@@ -33,13 +32,16 @@ export interface DomainNeeds {
 /** An operation of a transaction, or a command that contains none. */
 export type Work =
   | TransactionOperation
-  | Exclude<Command, { readonly op: "put" | "delete" | "transaction" | "batch" | "once" }>;
+  | Exclude<
+      Command,
+      { readonly op: "put" | "delete" | "expire" | "transaction" | "batch" | "once" }
+    >;
 
 export interface WorkNeeds<Each> {
-  /** The keys are also fetched, as soon as the entry is in the log. */
-  names?(work: Each, names: Names): void;
+  /** The keys are also fetched, as soon as the entry is in the log. Default: the `keys` of an operation. */
+  readonly names?: (work: Each, names: Names) => void;
   /** Lists the other rows. Default: a rehearsal when the entry is the next one. */
-  others?(work: Each, list: NeedList): void;
+  readonly others?: (work: Each, list: NeedList) => void;
 }
 
 export interface StateReader {
@@ -61,16 +63,34 @@ export interface NeedList extends Names {
   rehearsal(rows: RowReader, keysMax: number): Stages;
 }
 
-/** The `others` of work that reads only its names. */
-export function noOthers(): void {}
+/** The `names` of work whose keys have no deadline, or the `others` of work that reads only its names. */
+export function noRows(): void {}
 
-function tableOf(domains: readonly DeclaresNeeds[]) {
+interface DeclaredWork extends WorkNeeds<Work> {
+  readonly keys?: (work: Work) => readonly string[];
+}
+
+interface DeclaresWork extends DeclaresNeeds {
+  readonly operations?: Readonly<Record<string, DeclaredWork>>;
+  readonly commands?: readonly (DeclaredWork & { readonly op: string })[];
+}
+
+/** All results have the same members, so that a call of one stays quick. */
+const withDefaults = ({ keys, names, others }: DeclaredWork): Required<WorkNeeds<Work>> => ({
+  names: names ?? ((work, list) => keys?.(work).forEach((key) => list.key(key, "read"))),
+  others: others ?? ((_, list) => list.rehearse(1, false)),
+});
+
+function tableOf(domains: readonly DeclaresWork[]) {
   const all = domains.flatMap(({ needs }) => needs ?? []);
   const listOf = <Name extends keyof DomainNeeds>(name: Name) =>
     all.map((needs) => needs[name]).filter((each) => each !== undefined);
-  const operations = listOf("operations").flatMap((each) => Object.entries(each));
+  const works = domains.flatMap(({ operations = {}, commands = [] }) => [
+    ...Object.entries(operations),
+    ...commands.map((each) => [each.op, each] as const),
+  ]);
   return {
-    operations: new Map(operations as [string, WorkNeeds<Work>][]),
+    works: new Map(works.map(([op, declared]) => [op, withDefaults(declared)])),
     behindKey: listOf("behindKey"),
     behindRange: listOf("behindRange"),
     behindSweep: listOf("behindSweep"),
@@ -82,9 +102,13 @@ function tableOf(domains: readonly DeclaresNeeds[]) {
 
 export const declaredNeeds = domainTable(tableOf);
 
+export const needsOfWork = ({ op }: Work): Required<WorkNeeds<Work>> =>
+  must(declaredNeeds().works.get(op), "a domain declares each operation and command");
+
 export interface PartVisitor {
   condition(condition: TransactionCondition): void;
   work(work: Work): void;
+  expire(command: ExpireCommand): void;
 }
 
 /** Visits the conditions and both sides of each transaction. */
@@ -92,6 +116,7 @@ export function visitParts(command: Command, visitor: PartVisitor): void {
   if (command.op === "once") visitParts(command.command, visitor);
   else if (command.op === "batch")
     for (const each of command.transactions) visitParts(each, visitor);
+  else if (command.op === "expire") visitor.expire(command);
   else if (command.op !== "transaction") visitor.work(command);
   else {
     for (const condition of command.conditions) visitor.condition(condition);

@@ -36,6 +36,7 @@ import type { RequestStore } from "../port/stored-requests.ts";
 import { transact } from "./transact.ts";
 import { resultBytesMax, transactionOf, type FailedResult } from "../commands/transaction.ts";
 import { domainTable } from "../../base/domain-tables.ts";
+import type { Names, NeedList } from "./declared-needs.ts";
 
 export interface Execution {
   readonly command: Command;
@@ -72,6 +73,9 @@ export interface DeclaredCommand<
 > extends CommandCodec<Own> {
   /** The domain declares the stored form of the result too (`../commands/result-codec.ts`). */
   run(rows: Rows, command: Own, revision: Index): CommandResult;
+  /** See `WorkNeeds`. A command has no `keys`, so it must state its names. */
+  names(command: Own, names: Names): void;
+  others?(command: Own, list: NeedList): void;
 }
 
 export interface DeclaresCommands {

@@ -36,8 +36,9 @@ import type { Rows } from "../rows/rows.ts";
 import type { Rules } from "./newest-rules.ts";
 import type { TransactionRun } from "./transaction-run.ts";
 import type { Feature } from "../features/known-features.ts";
+import type { WorkNeeds } from "./declared-needs.ts";
 
-export interface LogOperation<T, Result> extends EncodedOperation<T, Result> {
+export interface LogOperation<T, Result> extends EncodedOperation<T, Result>, WorkNeeds<T> {
   /** It must depend only on its arguments. If it fails, the transaction changes nothing. */
   readonly run: (operation: T, run: TransactionRun) => TransactionOperationResult | Failed;
   /** The rights that a token needs for it. */

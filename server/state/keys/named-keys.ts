@@ -3,19 +3,19 @@
  * (`server/replica/loop/named-expiry.ts`). Leases are left out: a renewal counts until the leader has ended the lease.
  */
 
-import type { Command } from "../commands/command.ts";
+import type { Command, ExpireCommand } from "../commands/command.ts";
 import type { TransactionCondition } from "../commands/transaction.ts";
 import type { KeyNeed, Need } from "../port/prefetch.ts";
 import { leaseOfKey } from "../rows/hidden-rows.ts";
 import type { RowReader } from "../rows/rows.ts";
-import { declaredNeeds, visitParts, type Work } from "./declared-needs.ts";
+import { declaredNeeds, needsOfWork, visitParts, type Work } from "./declared-needs.ts";
 
-export const namesItsKey = ({ kind }: TransactionCondition): boolean =>
+const namesItsKey = ({ kind }: TransactionCondition): boolean =>
   kind !== "holder" && kind !== "unchanged";
 
 /** With `rows`, the names that the domains give to the stored values follow the keys. */
 export function namedKeysOf(commands: readonly Command[], rows: RowReader | null): string[] {
-  const { operations, namesOfValue } = declaredNeeds();
+  const { namesOfValue } = declaredNeeds();
   const [keys, ofValues] = [new Set<string>(), new Set<string>()];
   const names = {
     timeMs: 0,
@@ -28,7 +28,10 @@ export function namedKeysOf(commands: readonly Command[], rows: RowReader | null
     condition(condition: TransactionCondition): void {
       if (namesItsKey(condition)) names.key(condition.key, "read");
     },
-    work: (work: Work): void => operations.get(work.op)?.names?.(work, names),
+    work: (work: Work): void => needsOfWork(work).names(work, names),
+    expire(command: ExpireCommand): void {
+      for (const key of command.keys ?? []) names.key(key, "delete");
+    },
   };
   for (const command of commands) visitParts(command, names);
   return [...keys, ...ofValues];

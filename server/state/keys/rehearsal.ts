@@ -145,7 +145,7 @@ class RehearsedRows extends Overlay {
   #timeMs = 0;
 
   constructor(fetched: FetchedRows) {
-    // An overlay changes its base only in `applyChanges`, which nobody calls for this one.
+    // An overlay changes its base only in `applyChanges`, which a rehearsal never calls.
     super(fetched as RowReader as Rows);
     this.rehearsal = fetched;
   }

@@ -6,10 +6,7 @@ import "../../../server/app/domains.ts";
 import { MapRows } from "../../../lab/state/map-rows.ts";
 import { index } from "../../../server/raft/entry.ts";
 import { prefixRange } from "../../../server/state/commands/key-range.ts";
-import {
-  transactionOf,
-  type TransactionOperation,
-} from "../../../server/state/commands/transaction.ts";
+import { transactionOf } from "../../../server/state/commands/transaction.ts";
 import { rehearse } from "../../../server/state/keys/rehearsal.ts";
 import { needsOfCommand } from "../../../server/state/needs.ts";
 import type { PlainNeed } from "../../../server/state/port/prefetch.ts";
@@ -82,9 +79,8 @@ test("a sample follows a few rows of each kind", () => {
   assert.equal(stagesFor(readAll, chain(3), 2), ["read k/0, read k/1, read root", ""]);
 });
 
-test("an operation that declares nothing is rehearsed when its entry is the next one", () => {
-  const operation = { op: "undeclared" } as unknown as TransactionOperation;
-  const needs = needsOfCommand(transactionOf([], operation), 0);
+test("an operation that declares no rows is rehearsed when its entry is the next one", () => {
+  const needs = needsOfCommand(transactionOf([], { op: "keepJobHistory" }), 0);
   assert.equal(
     needs.map((need) => need.kind === "stages" && !need.isEarly),
     [true],

@@ -19,8 +19,29 @@ import { hasRoomFor, Overlay, type RowReader, type Rows } from "../../../state/r
 import { readV8Number, writeV8Number } from "./v8-number.ts";
 import type { DeclaredCommand } from "../../../state/keys/execute.ts";
 import { denoCodec } from "./deno-codec.ts";
+import { noRows, type Names } from "../../../state/keys/declared-needs.ts";
+import { expiresMsOf } from "../../../state/commands/dates.ts";
 
-export const denoCommand: DeclaredCommand<DenoWriteCommand> = { ...denoCodec, run: writeDeno };
+export const denoCommand: DeclaredCommand<DenoWriteCommand> = {
+  ...denoCodec,
+  run: writeDeno,
+  names: nameKeys,
+  others: noRows,
+};
+
+function nameKeys({ database, checks, mutations }: DenoWriteCommand, names: Names): void {
+  const prefix = denoPrefix(database);
+  for (const { key } of checks) names.key(prefix + key, "read");
+  for (const mutation of mutations) {
+    const key = prefix + mutation.key;
+    if (mutation.op === "delete") names.key(key, "delete");
+    else if (mutation.op !== "enqueue") {
+      const { value, ttlMs } = mutation;
+      const expiresMs = expiresMsOf(ttlMs === null ? {} : { ttlMs }, names.timeMs);
+      names.key(key, { valueBytes: value.data.byteLength, expiresMs });
+    }
+  }
+}
 
 export function writeDeno(
   rows: Rows,

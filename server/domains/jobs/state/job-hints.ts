@@ -3,33 +3,31 @@
  * Work that names its jobs does not depend on earlier entries, so it is rehearsed early.
  */
 
-import { noOthers, type DomainNeeds, type NeedList } from "../../../state/keys/declared-needs.ts";
+import { noRows, type DomainNeeds, type NeedList } from "../../../state/keys/declared-needs.ts";
 import type { RangeNeed, StagesNeed } from "../../../state/port/prefetch.ts";
 import { sliceLimits } from "./job-migration.ts";
 import { duePrefixOf, mayBeOfJob } from "./job-rows.ts";
 import { listedQueuesIn, prefixesIn } from "./job-view.ts";
+import type { NextJobsOperation } from "./job-operations.ts";
 
 /** A sample of jobs costs several walks. So a job counts as half a row, and the exchanges of a busy queue are rarely sampled. */
 const rowsPerJob = 0.5;
 /** The rows of a job that is finished were fetched for its take, so they tell little. */
 const finishShare = 1 / 8;
 
-const ofOneJob = { others: (_: unknown, list: NeedList) => list.rehearse(rowsPerJob, true) };
+/** The keys of a job have no deadline, so its operations name none. */
+export const rehearsedJob = {
+  names: noRows,
+  others: (_: unknown, list: NeedList): void => list.rehearse(rowsPerJob, true),
+};
+
+export const rehearseExchange = ({ finish, take }: NextJobsOperation, list: NeedList): void =>
+  list.rehearse((finish.length * finishShare + take) * rowsPerJob, take === 0);
+
+export const rehearseSlice = (_: unknown, list: NeedList): void =>
+  list.rehearse(sliceLimits.jobs * rowsPerJob, false);
 
 export const jobHints: DomainNeeds = {
-  operations: {
-    putJob: ofOneJob,
-    finishJob: ofOneJob,
-    cancelJob: ofOneJob,
-    moveJob: ofOneJob,
-    appendStep: ofOneJob,
-    nextJobs: {
-      others: ({ finish, take }, list) =>
-        list.rehearse((finish.length * finishShare + take) * rowsPerJob, take === 0),
-    },
-    migrateJobs: { others: (_, list) => list.rehearse(sliceLimits.jobs * rowsPerJob, false) },
-    keepJobHistory: { others: noOthers },
-  },
   behindKey({ key }, list) {
     if (mayBeOfJob(key)) list.rehearse(rowsPerJob, true);
   },

@@ -1,10 +1,9 @@
-/** Work on streams is rehearsed (`server/state/needs.ts`). An operation names the head of its stream, which may expire. */
+/** The sweep of deleted streams is a part of `expire`, so it needs a rehearsal of its own (`server/state/needs.ts`). */
 
 import type { Index } from "../../../raft/entry.ts";
 import type { DomainNeeds } from "../../../state/keys/declared-needs.ts";
 import { rehearse } from "../../../state/keys/rehearsal.ts";
 import type { Rows } from "../../../state/rows/rows.ts";
-import { headKey } from "./stream-rows.ts";
 import { sweepKey, sweepStreams } from "./stream-sweep.ts";
 
 function sweep(rows: Rows): void {
@@ -12,12 +11,6 @@ function sweep(rows: Rows): void {
 }
 
 export const streamNeeds: DomainNeeds = {
-  operations: {
-    stream: {
-      names: ({ key }, names) => names.key(headKey(key), { valueBytes: 150 }),
-      others: (_, list) => list.rehearse(3, true),
-    },
-  },
   // Most `expire` commands have no slice, so they must not lose their sampling.
   behindSweep: {
     kind: "stages",
