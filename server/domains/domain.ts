@@ -16,10 +16,12 @@ import type { DeclaresPastView } from "../replica/requests/past-reads.ts";
 import type { DeclaresPort } from "../api/access/domain-ports.ts";
 import type { DeclaresListCheck } from "../api/operations/row-listing.ts";
 import type { DeclaresRows } from "../store/row-transfer.ts";
+import type { DeclaresQuota } from "../state/keys/quota-rules.ts";
 
 export interface Domain
   extends
     DeclaresRows,
+    DeclaresQuota,
     DeclaresListCheck,
     DeclaresNeeds,
     DeclaresOperations,

@@ -12,9 +12,11 @@ import { fieldIndexNeeds } from "./state/index-write-needs.ts";
 import { port } from "./store/port.ts";
 import { indexRows } from "./rows.ts";
 import { indexRejections } from "./rejections.ts";
+import { indexQuota } from "./quota.ts";
 
 export const indexes: Domain = {
   name: "indexes",
+  quota: indexQuota,
   rows: indexRows,
   needs: fieldIndexNeeds,
   rejections: indexRejections,

@@ -11,9 +11,11 @@ import { refusalOfEarlierExport } from "./routes/earlier-export.ts";
 import { isPageOfSteps, jobRows } from "./rows.ts";
 import { jobOperations, jobRejections } from "./log-operations.ts";
 import { jobTransactionRule } from "./state/transaction-rule.ts";
+import { jobQuota } from "./quota.ts";
 
 export const jobs: Domain = {
   name: "jobs",
+  quota: jobQuota,
   rows: jobRows,
   isReadOften: isPageOfSteps,
   refusalOfList: refusalOfEarlierExport,

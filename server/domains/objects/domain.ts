@@ -3,9 +3,11 @@
 import type { Domain } from "../domain.ts";
 import { objectDeclarations } from "./routes/operations.ts";
 import { port } from "./store/port.ts";
+import { objectQuota } from "./quota.ts";
 
 export const objects: Domain = {
   name: "objects",
+  quota: objectQuota,
   port,
   keyspaceDeclarations: objectDeclarations,
 };

@@ -7,9 +7,11 @@ import { streamRules } from "./state/stream-operation.ts";
 import { streamNeeds } from "./state/stream-needs.ts";
 import { streamRows } from "./rows.ts";
 import { streamOperations, streamRejections } from "./log-operations.ts";
+import { streamQuota } from "./quota.ts";
 
 export const streams: Domain = {
   name: "streams",
+  quota: streamQuota,
   rows: streamRows,
   needs: streamNeeds,
   operations: streamOperations,

@@ -76,6 +76,14 @@ export interface DeclaredCommand<
   /** See `WorkNeeds`. A command has no `keys`, so it must state its names. */
   names(command: Own, names: Names): void;
   others?(command: Own, list: NeedList): void;
+  /**
+   * The keys of its conditions, and the most bytes that it would have added but has not (`write-effect.ts`).
+   * `result` is null if the command was not executed.
+   */
+  tried(
+    command: Own,
+    result: CommandResult | null,
+  ): { conditionKeys: string[]; skippedBytes: number };
 }
 
 export interface DeclaresCommands {
@@ -86,6 +94,9 @@ const commands = domainTable(
   (domains: readonly DeclaresCommands[]) =>
     new Map(domains.flatMap((each) => each.commands ?? []).map((each) => [each.op, each])),
 );
+
+export const declarationOfCommand = ({ op }: PlainCommand): DeclaredCommand =>
+  must(commands().get(op), "a domain declares the command");
 
 /** Runs a command through all layers, on any rows. */
 export function execute(rows: Rows, requests: RequestStore, execution: Execution): CommandResult {
@@ -218,10 +229,6 @@ export function executePlain(
     case "batch":
       return executeBatch(rows, command, execution);
     default:
-      return must(commands().get(command.op), "a domain declares the command").run(
-        rows,
-        command,
-        revision,
-      );
+      return declarationOfCommand(command).run(rows, command, revision);
   }
 }

@@ -12,7 +12,7 @@ import {
 } from "../../../node/service/guard/stored-ends.ts";
 import { needsTrial, trialNeededError, Trials } from "../../../node/service/guard/trials.ts";
 import { must } from "../../../server/base/assert.ts";
-import { isMethodLock } from "../../../server/state/keys/row-sizes.ts";
+import { isMethodLock } from "../../../server/domains/objects/quota.ts";
 import { scenario } from "../../e2e/scope.ts";
 import { freeCluster } from "../embedded-nodes.ts";
 import { loneNode } from "../shards/backup-scene.ts";

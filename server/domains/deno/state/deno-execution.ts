@@ -21,12 +21,22 @@ import type { DeclaredCommand } from "../../../state/keys/execute.ts";
 import { denoCodec } from "./deno-codec.ts";
 import { noRows, type Names } from "../../../state/keys/declared-needs.ts";
 import { expiresMsOf } from "../../../state/commands/dates.ts";
+import { keySize } from "../../../state/keys/row-sizes.ts";
 
 export const denoCommand: DeclaredCommand<DenoWriteCommand> = {
   ...denoCodec,
   run: writeDeno,
   names: nameKeys,
   others: noRows,
+  tried({ database, checks, mutations }, result) {
+    const prefix = denoPrefix(database);
+    const isDone = result?.op === "deno" && result.failedChecks.length === 0 && !result.rejected;
+    let skippedBytes = 0;
+    for (const each of isDone ? [] : mutations)
+      if (each.op !== "delete")
+        skippedBytes += 2 * keySize(prefix + each.key) + each.value.data.byteLength;
+    return { conditionKeys: checks.map(({ key }) => prefix + key), skippedBytes };
+  },
 };
 
 function nameKeys({ database, checks, mutations }: DenoWriteCommand, names: Names): void {

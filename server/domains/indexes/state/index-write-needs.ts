@@ -120,7 +120,7 @@ const removalNeed: StagesNeed = {
   },
 };
 
-/** The back rows that the trial of a command reads (`index-growth.ts`), and the rows of its checks. A trial without a put reads no back row. */
+/** The back rows that the trial of a command reads (`../quota.ts`), and the rows of its checks. A trial without a put reads no back row. */
 function trialNeedsOf(needs: readonly Need[], fieldIndex: FieldIndex): Need[] {
   if (!needs.some((need) => need.kind === "key" && typeof need.use !== "string")) return [];
   const backOf = (key: string): string => backKey(fieldIndex.id, key);

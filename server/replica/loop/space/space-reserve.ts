@@ -7,7 +7,7 @@
  *
  *   purpose               accepted
  *   frees                 always
- *   deletesObject         if it fits into the reserve
+ *   dismantles            if it fits into the reserve
  *   upkeep                if it fits into the first three quarters
  *   neutral, overwrites   if it fits into the first quarter
  *   adds                  never
@@ -30,7 +30,8 @@ import type { Index } from "../../../raft/entry.ts";
 import { chainLinkIn } from "../../../state/commands/command-codec.ts";
 import { machineNumbers, type MachineNumber } from "../../../state/commands/command-header.ts";
 import type { StateMachine } from "../../../state/port/port.ts";
-import type { EffectState, WriteEffect, WritePurpose } from "../../../state/keys/write-effect.ts";
+import type { WritePurpose } from "../../../state/keys/quota-rules.ts";
+import type { EffectState, WriteEffect } from "../../../state/keys/write-effect.ts";
 import { machineOf } from "../../../state/machines.ts";
 
 export interface Shortage {
@@ -55,7 +56,7 @@ export type ReserveState = EffectState & Pick<StateMachine, "dataBytes" | "unflu
 export const reserveBytesMax: number = 64 << 20;
 /** The part of the reserve that each kind of write may use. A write that frees space needs it only in a race. */
 const parts: Readonly<Record<Exclude<WritePurpose, "adds">, number>> = {
-  deletesObject: 1,
+  dismantles: 1,
   frees: 3 / 4,
   upkeep: 3 / 4,
   neutral: 1 / 4,
