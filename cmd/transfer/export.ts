@@ -115,7 +115,7 @@ async function printExport(
   const stores = await storesToExport(store, prefix, { after, revisions });
   const has = (feature: string): boolean =>
     statuses.some(({ features }) => features?.includes(feature) === true);
-  const source = { store, prefix, has, hasShards: store.layout !== null };
+  const source = { store, prefix, hasShards: store.layout !== null };
   const left = await leftOut(rowKinds(), source, skipped.isGiven);
   const indexes = has("indexes") ? await indexesOf(store, prefix) : [];
   if (hasHistory && !skipped.jobs) await keepJobs(stores, prefix);

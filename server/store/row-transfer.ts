@@ -61,14 +61,12 @@ export interface ExportedRange {
   readonly store: Pick<CommandStore, "send">;
   readonly prefix: string;
   readonly hasShards: boolean;
-  /** Whether the cluster has a feature. */
-  readonly has: (feature: string) => boolean;
 }
 
 /** The data that belongs to the clients of one cluster. */
 export const dataOfSessions: LeftOut = {
   name: "any tokens, leases, locks and results for idempotency keys",
-  isIn: ({ has, prefix }) => ({ ok: true, found: has("tokens") && prefix === "" }),
+  isIn: ({ prefix }) => ({ ok: true, found: prefix === "" }),
 };
 
 /** The data that an export lacks, by the declarations of its kinds. */

@@ -59,10 +59,9 @@ test("a prefix that ends inside a name has all owners that begin so", () => {
 });
 
 const source: ExportedRange = {
-  store: { send: () => Promise.reject(new Error("a cluster without features is not asked")) },
-  prefix: "",
+  store: { send: () => Promise.resolve({ ok: false, code: "not_found", detail: "" }) },
+  prefix: "a/",
   hasShards: false,
-  has: () => false,
 };
 
 const leftOutWith = (how: RowKind["export"], isGiven = false): Promise<string[]> =>

@@ -7,10 +7,9 @@ import { denoRowsPrefix } from "./state/deno-write.ts";
 
 const leftOut: LeftOut = {
   name: "any databases of Deno KV (except their queues)",
-  async isIn({ store, prefix: exported, has, hasShards }) {
+  async isIn({ store, prefix: exported, hasShards }) {
     const prefix = "deno/".startsWith(exported) ? "deno/" : exported;
-    if (!has("deno-kv") || hasShards || !/^deno\/[\w.-]{0,64}\/?$/.test(prefix))
-      return { ok: true, found: false };
+    if (hasShards || !/^deno\/[\w.-]{0,64}\/?$/.test(prefix)) return { ok: true, found: false };
     const sent = await sendOperation(store, findDenoData, { prefix });
     return sent.ok ? { ok: true, found: sent.answer.exists } : sent;
   },

@@ -22,8 +22,7 @@ import { joinRuns, nameOfRun, valuesInRuns } from "./state/value-blocks.ts";
 
 const leftOut: LeftOut = {
   name: "series",
-  async isIn({ store, prefix, has }) {
-    if (!has("series")) return { ok: true, found: false };
+  async isIn({ store, prefix }) {
     const sent = await sendOperation(store, readSeriesNames, { names: true, prefix, limit: 1 });
     return sent.ok ? { ok: true, found: sent.answer.names.length > 0 } : sent;
   },
