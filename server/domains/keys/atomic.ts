@@ -29,7 +29,7 @@ import {
   dateFlag,
   dateFlagBeside,
   touchTtlField,
-} from "./deadline-fields.ts";
+} from "../../api/operations/deadline-fields.ts";
 import { definedIn, integerField } from "./fields.ts";
 import { changeInPlace, inPlace } from "./in-place.ts";
 import { deletedValueAnswer } from "./key.ts";

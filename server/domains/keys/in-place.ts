@@ -38,7 +38,7 @@ import { valueJson, type JsonRow } from "../../store/format/json-row.ts";
 import { queryOf, unsendableKey } from "../../store/format/key-path.ts";
 import type { ReplyForms } from "../../store/format/reply-forms.ts";
 import type { AtomicOperation } from "../../store/options.ts";
-import { requestedTtl, touchTtlField } from "./deadline-fields.ts";
+import { requestedTtl, touchTtlField } from "../../api/operations/deadline-fields.ts";
 import { definedIn, integerField, writtenHeaders } from "./fields.ts";
 import { ofOneKey } from "./key.ts";
 import { deletedByDate, isDeletedByDate } from "./passed-date.ts";

@@ -31,7 +31,12 @@ import { renderValue } from "../../store/format/terminal-text.ts";
 import { renderTime } from "../../store/format/time-text.ts";
 import { getChanged, type Wait } from "../../store/long-poll.ts";
 import type { Match, ReadOptions, WriteOptions } from "../../store/options.ts";
-import { dateField, dateFlag, dateFlagBeside, putTtlField } from "./deadline-fields.ts";
+import {
+  dateField,
+  dateFlag,
+  dateFlagBeside,
+  putTtlField,
+} from "../../api/operations/deadline-fields.ts";
 import { definedIn, keyLeaseField, keyReadFields } from "./fields.ts";
 import { deletedByDate, isDeletedByDate } from "./passed-date.ts";
 import { askedRecency, keyCommand, keyNotFound, keyReadFlags } from "./words.ts";

@@ -54,7 +54,7 @@ import {
   putTtlField,
   requestedLease,
   requestedTtl,
-} from "./deadline-fields.ts";
+} from "../../api/operations/deadline-fields.ts";
 import {
   beyondHistory,
   deletedKind,

@@ -27,7 +27,7 @@ import type { Failure } from "../../store/failure.ts";
 import { component, countField, documented, namedObject, natural } from "../../store/field.ts";
 import { resultJson } from "../../store/format/transaction-json.ts";
 import type { TransactionAnswer } from "../../store/store.ts";
-import { dateField, putTtlField, touchTtlField } from "./deadline-fields.ts";
+import { dateField, putTtlField, touchTtlField } from "../../api/operations/deadline-fields.ts";
 import { integerField as integer, keyLeaseField } from "./fields.ts";
 import { firstKeyWithJobs, transactWithJobs } from "../jobs/routes/transaction-jobs.ts";
 import { failedOperationIn } from "../../store/failure-reason.ts";

@@ -1,9 +1,9 @@
 /** The parameters, headers and flags that say when a key expires. A write has at most one of `ttl`, `expiresAt` and `lease`. */
 
 import * as v from "valibot";
-import type { RequestHead } from "../../api/http/answer.ts";
-import type { CommandProblem } from "../../api/operations/command.ts";
-import { durationPattern } from "../../api/operations/common-fields.ts";
+import type { RequestHead } from "../http/answer.ts";
+import type { CommandProblem } from "./command.ts";
+import { durationPattern } from "./common-fields.ts";
 import { badRequest, type Failure, type Result } from "../../store/failure.ts";
 import { parsedBy, valueOfText, withTraits, type Field } from "../../store/field.ts";
 import { parseDate, parseTtl, ttlForm, type TtlWord } from "../../store/format/deadline.ts";
