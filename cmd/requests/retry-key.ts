@@ -3,7 +3,7 @@
 import { daySendingMsMax, newIdempotencyKey } from "../../client/requests/idempotency-key.ts";
 import type { DeclaredQuestion } from "../../repl/parse/declared-words.ts";
 import {
-  concernsNoJob,
+  isForLog,
   type RequestedTransaction,
 } from "../../server/api/operations/requested-transaction.ts";
 import { readsOnly } from "../../server/state/commands/transaction.ts";
@@ -16,7 +16,7 @@ const unrepeatable = ["incr", "append", "getdel", "txn", "lease grant", "stream 
 function needsKey({ command, values }: DeclaredQuestion): boolean {
   if (!unrepeatable.includes(command.name) || values["idempotencyKey"] !== undefined) return false;
   const transaction = values["transaction"] as RequestedTransaction | undefined;
-  return transaction === undefined || !(concernsNoJob(transaction) && readsOnly(transaction));
+  return transaction === undefined || !(isForLog(transaction) && readsOnly(transaction));
 }
 
 export async function askWithRetryKey(

@@ -11,7 +11,6 @@ import { deno } from "../domains/deno/domain.ts";
 import type { Domain } from "../domains/domain.ts";
 import { indexes } from "../domains/indexes/domain.ts";
 import { jobs } from "../domains/jobs/domain.ts";
-import { addJobOperation } from "../domains/jobs/routes/operations.ts";
 import { keys } from "../domains/keys/domain.ts";
 import { keyspaces } from "../domains/keyspaces/domain.ts";
 import { leases } from "../domains/leases/domain.ts";
@@ -22,7 +21,7 @@ import { streams } from "../domains/streams/domain.ts";
 import { tokens } from "../domains/tokens/domain.ts";
 
 export const domains: readonly Domain[] = [
-  keys(addJobOperation),
+  keys,
   indexes,
   leases,
   jobs,

@@ -17,6 +17,9 @@ import type { DeclaresPort } from "../api/access/domain-ports.ts";
 import type { DeclaresListCheck } from "../api/operations/row-listing.ts";
 import type { DeclaresRows } from "../store/row-transfer.ts";
 import type { DeclaresQuota } from "../state/keys/quota-rules.ts";
+import type { DeclaresConditions } from "../store/format/transaction-json.ts";
+import type { DeclaresTranslation } from "../api/operations/requested-transaction.ts";
+import type { DeclaresBatchedRoutes } from "../api/operations/operation.ts";
 
 export interface Domain
   extends
@@ -26,6 +29,9 @@ export interface Domain
     DeclaresNeeds,
     DeclaresOperations,
     DeclaresRejections,
+    DeclaresConditions,
+    DeclaresTranslation,
+    DeclaresBatchedRoutes,
     DeclaresRules,
     DeclaresLayer,
     DeclaresMachine,

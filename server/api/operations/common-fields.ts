@@ -183,3 +183,9 @@ export const ttlWithLease = (ttl: number | "keep" | undefined, lease: number | u
         at: "ttl",
         problem: ["--ttl cannot be combined with --lease", "the lease has its own time to live"],
       } as const);
+
+/** The two properties that may have the bytes of `name`. */
+export const textOrBase64 = (name: string) => ({
+  [name]: v.string(),
+  [`${name}Base64`]: valueProperties.valueBase64,
+});

@@ -74,6 +74,15 @@ export interface CheckedCall extends Admitted {
   readonly once: Idempotency;
 }
 
+export interface DeclaresBatchedRoutes {
+  /** The writes that `POST /v1/batch/requests` takes as items. Their responses must be small JSON. */
+  readonly batchedRoutes?: readonly {
+    readonly method: string;
+    readonly target: RegExp;
+    readonly operation: HttpOperation;
+  }[];
+}
+
 /** A body that is a JSON object. */
 export interface JsonBody<Body extends FieldSet> {
   /** The name of its schema in the OpenAPI document. */

@@ -1,7 +1,7 @@
 /** Queues of jobs, with their steps and schedules (`state/job-table.ts`). */
 
 import type { Domain } from "../domain.ts";
-import { jobDeclarations } from "./routes/operations.ts";
+import { addJobOperation, jobDeclarations } from "./routes/operations.ts";
 import { jobRules, jobLayer } from "./state/job-rules.ts";
 import { migrationSlices } from "./store/migration-slices.ts";
 import { jobReads } from "./state/job-reads.ts";
@@ -12,6 +12,8 @@ import { isPageOfSteps, jobRows } from "./rows.ts";
 import { jobOperations, jobRejections } from "./log-operations.ts";
 import { jobTransactionRule } from "./state/transaction-rule.ts";
 import { jobQuota } from "./quota.ts";
+import { jobTranslation } from "./routes/transaction-jobs.ts";
+import { jobCondition } from "./store/requested-jobs.ts";
 
 export const jobs: Domain = {
   name: "jobs",
@@ -23,6 +25,9 @@ export const jobs: Domain = {
   operations: jobOperations,
   rejections: jobRejections,
   transactionRule: jobTransactionRule,
+  translation: jobTranslation,
+  conditions: { queue: jobCondition },
+  batchedRoutes: [{ method: "POST", target: /^\/v1\/jobs\/[^/?]+$/, operation: addJobOperation }],
   keyspaceDeclarations: jobDeclarations,
   rules: { jobs: jobRules },
   layer: jobLayer,

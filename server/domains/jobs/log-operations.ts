@@ -67,6 +67,7 @@ export const jobOperations: LogOperations<AnyJobOperation> = {
     failsEarly: true,
     // Jobs with new ids have different keys too.
     cannotFail: ({ placing }) => placing?.hasNewId === true,
+    json: { result: ({ isAdded }) => ({ added: isAdded }) },
   },
   nextJobs: {
     ...onQueue,
@@ -103,6 +104,7 @@ export const jobOperations: LogOperations<AnyJobOperation> = {
     runsFirst: ({ rules, operations }) =>
       rules.jobs.finishesFirst && operations.some(({ op }) => op === "putJob"),
     whenSkipped: lostJobFailure,
+    json: { result: () => ({ finished: true }) },
   },
   cancelJob: {
     ...onQueue,

@@ -12,8 +12,10 @@ import { failedCondition, type Conditions } from "../../api/headers.ts";
 import { jsonBody, type BodyPieces } from "../../api/http/pieces.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import {
-  concernsNoJob,
+  isForLog,
+  outlineOf,
   requestedTransactionOf,
+  resultsJson,
   type RequestedTransaction,
 } from "../../api/operations/requested-transaction.ts";
 import { assert, must, unreachable } from "../../base/assert.ts";
@@ -29,12 +31,11 @@ import { readsOnly, transactionOf } from "../../state/commands/transaction.ts";
 import { badRequest, invalidValue, type Failure, type Result } from "../../store/failure.ts";
 import { Fields, reading } from "../../store/format/json-fields.ts";
 import { integerJson } from "../../store/format/json-row.ts";
-import { readIncrement, readLifetime } from "../../store/format/transaction-json.ts";
 import type { Match } from "../../store/options.ts";
 import { keyOfItem, batchItemsIn } from "./batch-body.ts";
-import { outlineOf, resultsJson } from "../jobs/routes/transaction-jobs.ts";
 import { pathIn } from "./transaction.ts";
 import { isCount } from "../../base/json.ts";
+import { readIncrement, readLifetime } from "./operation-json.ts";
 
 export interface BatchCall {
   readonly op: "put" | "delete" | "incr" | "txn";
@@ -58,9 +59,7 @@ export function callsIn(body: Uint8Array): Result<{ readonly calls: readonly Bat
 export function queriesIn(body: Uint8Array): ReturnType<typeof callsIn> {
   const batch = callsIn(body);
   const at = batch.ok
-    ? batch.calls.findIndex(
-        ({ transaction }) => !concernsNoJob(transaction) || !readsOnly(transaction),
-      )
+    ? batch.calls.findIndex(({ transaction }) => !isForLog(transaction) || !readsOnly(transaction))
     : -1;
   if (at < 0) return batch;
   const problem = "is not a transaction that only reads; send it to /v1/batch/calls";

@@ -16,8 +16,13 @@ import { isBytes } from "../../../client/wire/realms.ts";
 import type { HttpAnswer, RequestHead } from "../../api/http/answer.ts";
 import { problemAnswer } from "../../api/http/problem.ts";
 import { runOperation, targetValues } from "../../api/operations/input.ts";
-import type { Admitted, Arrived, HttpOperation } from "../../api/operations/operation.ts";
-import { concernsNoJob } from "../../api/operations/requested-transaction.ts";
+import type {
+  Admitted,
+  Arrived,
+  DeclaresBatchedRoutes,
+  HttpOperation,
+} from "../../api/operations/operation.ts";
+import { isForLog } from "../../api/operations/requested-transaction.ts";
 import type { ShardConcern } from "../../api/operations/shard-concern.ts";
 import { undeclaredPart } from "../../api/operations/undeclared-parts.ts";
 import { assert } from "../../base/assert.ts";
@@ -30,6 +35,7 @@ import { batchItemsIn } from "./batch-body.ts";
 import { deleteOperation, putOperation } from "./key.ts";
 import { transactionIn, transactOperation } from "./transaction.ts";
 import { isCount } from "../../base/json.ts";
+import { domainTable } from "../../base/domain-tables.ts";
 
 export interface BatchedRequest {
   readonly operation: HttpOperation;
@@ -48,24 +54,23 @@ const withoutValues: ReadonlySet<TransactionOperation["op"]> = new Set([
   ...(["put", "delete", "incr", "max", "min"] as const),
 ]);
 
-const queuePathForm = /^\/v1\/jobs\/[^/?]+$/;
+const batchedRoutes = domainTable((domains: readonly DeclaresBatchedRoutes[]) =>
+  domains.flatMap((domain) => domain.batchedRoutes ?? []),
+);
 
-/** Reads a batch of requests. Their bodies are views of `body`. `addJob` is the operation of `POST /v1/jobs/QUEUE`. */
+/** Reads a batch of requests. Their bodies are views of `body`. */
 export function requestsInBatch(
   body: Uint8Array,
-  addJob: HttpOperation,
 ): Result<{ readonly requests: readonly BatchedRequest[] }> {
-  const batch = batchItemsIn(body, (item, name, nextBody) =>
-    requestOf(item, { name, nextBody }, addJob),
-  );
+  const batch = batchItemsIn(body, requestOf);
   return batch.ok ? { ok: true, requests: batch.items } : batch;
 }
 
 /** `name` is the path to the item. */
 function requestOf(
   item: unknown,
-  { name, nextBody }: { readonly name: string; readonly nextBody: (bytes: number) => Uint8Array },
-  addJob: HttpOperation,
+  name: string,
+  nextBody: (bytes: number) => Uint8Array,
 ): BatchedRequest | Failure {
   const parts: readonly unknown[] = Array.isArray(item) && item.length === 4 ? item : [];
   const [method, target, bytes, given] = parts;
@@ -78,8 +83,7 @@ function requestOf(
     const form = `an object with an idempotency-key and perhaps ${others}, each 1 to 255 printable ASCII characters without spaces around them`;
     return invalidValue(`${name}[3]`, given, form);
   }
-  const isJob = method === "POST" && queuePathForm.test(target);
-  const operation = isJob ? addJob : operationOf(method, target);
+  const operation = operationOf(method, target);
   if (operation === null) {
     const problem = "is not a put, a delete, an `incr`, a transaction or a new job; send it alone";
     return badRequest(`\`${name}\` ${problem}`, name);
@@ -109,7 +113,12 @@ function headersOf(given: unknown): RequestHead["headers"] | null {
 /** Null if a batch may not have the request. */
 function operationOf(method: string, target: string): HttpOperation | null {
   if (target === "/v1/txn") return method === "POST" ? transactOperation : null;
-  if (!target.startsWith(keyPathPrefix)) return null;
+  if (!target.startsWith(keyPathPrefix)) {
+    const route = batchedRoutes().find(
+      (each) => each.method === method && each.target.test(target),
+    );
+    return route?.operation ?? null;
+  }
   if (method === "PUT") return putOperation;
   if (method === "DELETE") return deleteOperation;
   return method === "POST" && /^op=incr(?:&|$)/.test(queryOf(target)) ? changeOperation : null;
@@ -119,7 +128,7 @@ function operationOf(method: string, target: string): HttpOperation | null {
 function isSmallTransaction({ head, body }: BatchedRequest): boolean {
   const read = transactionIn(head, body);
   if (!read.ok) return true;
-  if (!concernsNoJob(read.value)) return false;
+  if (!isForLog(read.value)) return false;
   const { then, otherwise } = read.value;
   return (
     fitsInBatch(read.value) && [...then, ...otherwise].every(({ op }) => withoutValues.has(op))
@@ -127,11 +136,8 @@ function isSmallTransaction({ head, body }: BatchedRequest): boolean {
 }
 
 /** A client that knows no shards sends the items of a rejected batch alone, but not an item that has failed in it. */
-export function concernOfRequests(
-  { body, requester }: Arrived,
-  addJob: HttpOperation,
-): ShardConcern {
-  const batch = isBytes(body) ? requestsInBatch(body, addJob) : body;
+export function concernOfRequests({ body, requester }: Arrived): ShardConcern {
+  const batch = isBytes(body) ? requestsInBatch(body) : body;
   const keys: string[] = [];
   for (const { operation, ...item } of batch.ok ? batch.requests : []) {
     const input = targetValues(operation, item.target);

@@ -38,6 +38,7 @@ import { expiresMsOf, type NewDeadline } from "../../state/commands/dates.ts";
 import { noRows, type Names } from "../../state/keys/declared-needs.ts";
 import { addLease, namingKey, rangeNeed, smallRow } from "../../state/keys/key-needs.ts";
 import { heldDatesKey } from "../../state/rows/hidden-rows.ts";
+import { keyJson } from "./operation-json.ts";
 
 const { key, value, integer, revision, orNull } = codec;
 
@@ -81,12 +82,14 @@ export const keyOperations: LogOperations<KeyOperation> = {
     others({ lease }, list) {
       if (lease !== undefined) addLease(list, lease, "count");
     },
+    json: keyJson.put,
   },
   get: {
     ...reads,
     forms: [keyForm("get", 3)],
     result: { code: 3, fields: { row } },
     run: runGet,
+    json: keyJson.get,
   },
   delete: {
     ...writes,
@@ -94,6 +97,7 @@ export const keyOperations: LogOperations<KeyOperation> = {
     result: { code: 2, fields: { deleted: codec.count(1) as codec.Codec<0 | 1> } },
     run: runDelete,
     names: namingKey("delete"),
+    json: keyJson.delete,
   },
   getdel: {
     ...writes,
@@ -101,12 +105,14 @@ export const keyOperations: LogOperations<KeyOperation> = {
     result: { code: 4, fields: { row } },
     run: runGetDelete,
     names: namingKey("delete"),
+    json: keyJson.getdel,
   },
   revision: {
     ...reads,
     forms: [keyForm("revision", 5)],
     result: { code: 5, fields: { revision: orNull(revision) } },
     run: runRevision,
+    json: keyJson.revision,
   },
   deleteRange: {
     ...onRange,
@@ -117,6 +123,7 @@ export const keyOperations: LogOperations<KeyOperation> = {
     failsEarly: true,
     others: (operation, list) =>
       list.add(rangeNeed(operation.range, operation.limit ?? rangeRowsMax, "delete")),
+    json: keyJson.deleteRange,
   },
   range: {
     ...onRange,
@@ -125,6 +132,7 @@ export const keyOperations: LogOperations<KeyOperation> = {
     run: runRange,
     rights: (operation) => ({ action: "read", range: operation.range }),
     others: (operation, list) => list.add(rangeNeed(operation.range, operation.limit, "read")),
+    json: keyJson.range,
   },
   incr: {
     ...onNumber,
@@ -135,16 +143,19 @@ export const keyOperations: LogOperations<KeyOperation> = {
     result: { code: 8, fields: { value: integer, revision } },
     failsEarly: true,
     names: nameWithDeadline,
+    json: keyJson.incr,
   },
   max: {
     ...onNumber,
     forms: [{ code: 9, fields: { key, value: integer } }],
     result: { code: 9, fields: { value: integer, revision } },
+    json: keyJson.max,
   },
   min: {
     ...onNumber,
     forms: [{ code: 10, fields: { key, value: integer } }],
     result: { code: 10, fields: { value: integer, revision } },
+    json: keyJson.min,
   },
   append: {
     ...writes,
@@ -154,6 +165,7 @@ export const keyOperations: LogOperations<KeyOperation> = {
     mostBytes: (operation) => onNumber.mostBytes(operation) + operation.value.byteLength,
     names: (operation, names) =>
       names.key(operation.key, { ...smallRow, value: operation.value, isAppended: true }),
+    json: keyJson.append,
   },
   touch: {
     ...writes,
@@ -161,6 +173,7 @@ export const keyOperations: LogOperations<KeyOperation> = {
     result: { code: 12, fields: { row } },
     run: runTouch,
     names: nameWithDeadline,
+    json: keyJson.touch,
   },
   holdDates: {
     ...administers,

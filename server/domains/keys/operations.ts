@@ -6,7 +6,6 @@
  */
 
 import type { Declaration } from "../../api/operations/command.ts";
-import type { HttpOperation } from "../../api/operations/operation.ts";
 import { changeOperation, inPlaceOperations } from "./atomic.ts";
 import { callBatch, queryBatch, readBatch, requestBatch, writeBatch } from "./batches.ts";
 import { deleteBelow, keysBelow } from "./folder.ts";
@@ -21,8 +20,7 @@ import { transactOperation } from "./transaction.ts";
 import { unstorageOperations } from "./unstorage.ts";
 import { watchKeys } from "./watch.ts";
 
-/** A batch of requests may add jobs, with the operation `addJob`. */
-export const keyDeclarations = (addJob: HttpOperation): readonly Declaration[] => [
+export const keyDeclarations: readonly Declaration[] = [
   getOperation,
   putOperation,
   deleteOperation,
@@ -35,7 +33,7 @@ export const keyDeclarations = (addJob: HttpOperation): readonly Declaration[] =
   transactOperation,
   writeBatch,
   callBatch,
-  requestBatch(addJob),
+  requestBatch,
   readBatch,
   queryBatch,
   watchKeys,

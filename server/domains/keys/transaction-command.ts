@@ -3,7 +3,8 @@
 import * as v from "valibot";
 import { onceField, onceFlag } from "../../api/operations/common-fields.ts";
 import {
-  concernsNoJob,
+  isForLog,
+  translatedOperation,
   type RequestedOperation,
   type RequestedTransaction,
 } from "../../api/operations/requested-transaction.ts";
@@ -41,7 +42,7 @@ export const txnCommand = keyCommand({
     const options = {
       idempotencyKey,
       signal,
-      readsOnly: concernsNoJob(transaction) && readsOnly(transaction),
+      readsOnly: isForLog(transaction) && readsOnly(transaction),
     };
     const sent = await sendTransaction(store, json, options);
     if (!sent.ok) return sent;
@@ -63,11 +64,14 @@ const typed = (operations: readonly RequestedOperation[]): RequestedOperation[] 
       : operation,
   );
 
-function renderResult(op: string, result: Readonly<Record<string, unknown>> | null): string {
+function renderResult(
+  op: RequestedOperation["op"],
+  result: Readonly<Record<string, unknown>> | null,
+): string {
   if (result === null) return "not found";
-  if (op === "put" || op === "putStep") return "put";
-  if (op === "addJob") return result["added"] === false ? "not added: the id is taken" : "added";
-  if (op === "finishJob") return "finished";
+  const translated = translatedOperation({ op });
+  if (translated !== undefined) return translated.line(result);
+  if (op === "put") return "put";
   if (op === "delete" || op === "deleteRange") return `deleted ${String(result["deleted"])}`;
   if (op === "incr" || op === "max" || op === "min") return String(result["value"]);
   if (op !== "range") return renderValue(valueOfJson(result));

@@ -13,6 +13,7 @@ import {
 } from "./state/stream.ts";
 import { valueBytesMax } from "../../state/commands/row.ts";
 import { headKey } from "./state/stream-rows.ts";
+import { streamJson } from "./store/stream-json.ts";
 
 export const streamOperations: LogOperations<StreamOperation> = {
   stream: {
@@ -33,6 +34,7 @@ export const streamOperations: LogOperations<StreamOperation> = {
     failsEarly: true,
     names: ({ key }, names) => names.key(headKey(key), { valueBytes: 150 }),
     others: (_, list) => list.rehearse(3, true),
+    json: streamJson,
   },
 };
 

@@ -38,7 +38,7 @@ import type { TransactionRun } from "./transaction-run.ts";
 import type { Feature } from "../features/known-features.ts";
 import type { WorkNeeds } from "./declared-needs.ts";
 
-export interface LogOperation<T, Result> extends EncodedOperation<T, Result>, WorkNeeds<T> {
+export interface LogOperation<T, Own> extends EncodedOperation<T, Own>, WorkNeeds<T> {
   /** It must depend only on its arguments. If it fails, the transaction changes nothing. */
   readonly run: (operation: T, run: TransactionRun) => TransactionOperationResult | Failed;
   /** The rights that a token needs for it. */

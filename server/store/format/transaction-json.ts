@@ -4,41 +4,84 @@
  * A request looks like this. `if` has the conditions, `then` and `else` have the operations:
  *
  *     {"if": [{"key": "a", "revision": 7}], "then": [{"op": "put", "key": "a", "value": "1"}], "else": []}
+ *
+ * Each log operation declares its own JSON. A node binds an idempotency key to the bytes of the body. So the JSON that `write`
+ * returns must not depend on how the operation was spelled, nor on the version of `kv`.
  */
 
 import { Buffer } from "node:buffer";
-import { deletionProblem } from "../../../client/wire/deletion-rule.ts";
-import { badRequest, type Result } from "../failure.ts";
-import { integerJson, rowJson, valueJson } from "./json-row.ts";
-import {
-  deadlineOf,
-  noDeadlineGiven,
-  parseDate,
-  parseTtl,
-  ttlForm,
-  type TtlWord,
-} from "./deadline.ts";
-import { endReading, Fields, reading } from "./json-fields.ts";
-import { dueKey, partsOfToken } from "../../domains/jobs/state/job-rows.ts";
-import { readStreamJson, streamResultJson } from "../../domains/streams/store/stream-json.ts";
+import type { Result } from "../failure.ts";
+import { Fields, reading } from "./json-fields.ts";
 import { readListCondition } from "./list-condition.ts";
 import { listedKeysMax } from "../../state/commands/list-state.ts";
-import { unreachable } from "../../base/assert.ts";
-import { backwardsProblem, rangeOf, type RowSelection } from "../options.ts";
+import { assert, unreachable } from "../../base/assert.ts";
 import {
   queueNameBytesMax,
   conditionsMax,
   operationsMax,
-  rangeRowsMax,
   type TransactionCondition,
   type TransactionOperation,
   type TransactionOperationResult,
   type TransactionCommand,
 } from "../../state/commands/transaction.ts";
-import { compareKeys, type KeyRange } from "../../state/commands/key-range.ts";
+import { domainTable } from "../../base/domain-tables.ts";
+import type { Field, FieldSet } from "../field.ts";
+import {
+  declarationOf,
+  type AnyLogOperation,
+  type DeclaresOperations,
+} from "../../state/keys/log-operation.ts";
 
-/** The `limit` of a range that does not name one. */
-const rangeRowsDefault = 1_000;
+declare module "../../state/keys/log-operation.ts" {
+  interface LogOperation<T, Own> {
+    /** Without it, no transaction of a request can have the operation. */
+    readonly json?: OperationJson<T, Own>;
+  }
+}
+
+export interface OperationJson<T, Own> {
+  /** The operations of a request that become this one, by their `op`. */
+  readonly requests?: Readonly<Record<string, DescribedJson & { read(fields: Fields): T }>>;
+  /** The JSON that `requests` reads. */
+  readonly write?: (operation: T) => object;
+  /** Default: the members of the result besides `op`. */
+  readonly result?: (result: Own) => unknown;
+}
+
+/** Describes an operation in the OpenAPI document. The schemas check nothing. */
+export interface DescribedJson {
+  readonly fields: FieldSet;
+  /** Its position in the document. Default: last. */
+  readonly place?: number;
+}
+
+export interface DeclaresConditions {
+  /** Further spellings of conditions, by the field that only they have. */
+  readonly conditions?: Readonly<
+    Record<string, { readonly field: Field; read(fields: Fields): TransactionCondition }>
+  >;
+}
+
+interface DeclaresJson extends DeclaresOperations, DeclaresConditions {
+  /** See `server/api/operations/requested-transaction.ts`. */
+  readonly translation?: {
+    readonly operations: Readonly<Record<string, DescribedJson & { readonly purpose: string }>>;
+  };
+}
+
+/** All that a request may have, in the order of the domains. */
+export const requestJson = domainTable((domains: readonly DeclaresJson[]) => {
+  const operations = domains.flatMap(({ operations: logged = {}, translation }) => [
+    ...(Object.values(logged) as AnyLogOperation[]).flatMap(({ json }) =>
+      Object.entries(json?.requests ?? {}),
+    ),
+    ...Object.entries(translation?.operations ?? {}),
+  ]);
+  const byName = new Map<unknown, (typeof operations)[number][1]>(operations);
+  assert(byName.size === operations.length, "one domain declares each operation of a request");
+  const conditions = domains.flatMap((domain) => Object.entries(domain.conditions ?? {}));
+  return { operations, byName, conditions };
+});
 
 // ------------------------------------------------------------------ requests
 
@@ -48,7 +91,7 @@ export interface TransactionWith<Operation> extends Pick<TransactionCommand, "op
   readonly otherwise: readonly Operation[];
 }
 
-/** Reads a transaction that adds no job. `path` leads to it within the body. */
+/** Reads a transaction that has only operations of the log. `path` leads to it within the body. */
 export const transactionOfJson = (
   json: unknown,
   path = "",
@@ -81,7 +124,8 @@ const queueKinds = ["lock", "election"] as const;
 
 function readCondition(fields: Fields): TransactionCondition {
   if (fields.has("unchanged")) return readListCondition(fields);
-  if (fields.has("queue")) return readJobCondition(fields);
+  for (const [name, each] of requestJson().conditions)
+    if (fields.has(name)) return each.read(fields);
   const queue = queueKinds.find((kind) => fields.has(kind));
   if (queue !== undefined) return readHolder(fields, queue);
   const key = fields.key();
@@ -97,17 +141,6 @@ function readCondition(fields: Fields): TransactionCondition {
   const condition = readComparison(fields, kind, { key, not });
   fields.end();
   return condition;
-}
-
-/** A job of the queue has this token. */
-function readJobCondition(fields: Fields): TransactionCondition {
-  const [queue, token] = [fields.text("queue"), fields.text("token")];
-  const problem = queueNameProblem(queue);
-  if (problem !== null) fields.fail("queue", problem);
-  if (partsOfToken(token) === null) fields.wrong("token", "the `token` of the job");
-  const not = fields.boolean("not", false);
-  fields.end();
-  return { kind: "exists", key: dueKey(queue, token), not };
 }
 
 function readHolder(fields: Fields, kind: (typeof queueKinds)[number]): TransactionCondition {
@@ -145,9 +178,6 @@ function readComparison(
   }
 }
 
-const operationNames =
-  "put, get, delete, deleteRange, range, incr, max, min, append, touch, addJob, finishJob, putStep, createStream, appendStream, restartStream, deleteStream";
-
 export function readTransactionOperation(json: unknown, path: string): TransactionOperation {
   const fields = new Fields(json, path);
   const operation = operationIn(fields);
@@ -156,177 +186,18 @@ export function readTransactionOperation(json: unknown, path: string): Transacti
 }
 
 function operationIn(fields: Fields): TransactionOperation {
-  const op = fields.get("op");
-  switch (op) {
-    case "put":
-      return readPut(fields);
-    case "get":
-    case "delete":
-      return { op, key: fields.key() };
-    case "createStream":
-    case "appendStream":
-    case "restartStream":
-    case "deleteStream":
-      return readStreamJson(fields, op);
-    case "deleteRange": {
-      const range = readDeletedRange(fields);
-      const limit = fields.has("limit") ? fields.count("limit", limits) : null;
-      return { op, range, limit };
-    }
-    case "range": {
-      const range = readRange(fields);
-      return {
-        op,
-        range,
-        limit: fields.count("limit", { ...limits, otherwise: rangeRowsDefault }),
-      };
-    }
-    case "incr":
-      return readIncrement(fields);
-    case "touch": {
-      const key = fields.key();
-      return { op, key, ...(readDeadline(fields, "none") ?? fields.fail("ttl", noDeadlineGiven)) };
-    }
-    case "max":
-    case "min":
-      return { op, key: fields.key(), value: fields.integer("value") };
-    case "append":
-      return { op, key: fields.key(), value: fields.value() };
-    case "addJob":
-      return fields.fail("op", "adds a job; send this transaction to /v1/txn");
-    case "putStep":
-      return fields.fail("op", "stores a step; send this transaction to /v1/txn");
-    case "finishJob":
-      return fields.fail("op", "finishes a job; send this transaction to /v1/txn");
-    default:
-      return fields.wrong("op", `one of ${operationNames}`);
-  }
-}
-
-const limits = { min: 1, max: rangeRowsMax };
-
-type OperationOf<Op> = Extract<TransactionOperation, { readonly op: Op }>;
-
-/** Without `key`, the key is a field. */
-export function readIncrement(fields: Fields, key?: string): OperationOf<"incr"> {
-  const bound = (name: string): bigint | null => (fields.has(name) ? fields.integer(name) : null);
-  const by = fields.integer("by", 1n);
-  const incr = {
-    op: "incr",
-    key: key ?? fields.key(),
-    by,
-    min: bound("min"),
-    max: bound("max"),
-  } as const;
-  if (fields.has("expiresAt")) {
-    fields.fail(
-      "expiresAt",
-      "is not a field of `incr`; use `ttl`, or a transaction with a `touch` after the `incr`",
-    );
-  }
-  const ttlMs = fields.duration("ttl");
-  return ttlMs === undefined ? incr : { ...incr, ttlMs };
-}
-
-function readPut(fields: Fields): TransactionOperation {
-  const contentType = fields.contentType();
-  return readLifetime(fields, { op: "put", key: fields.key(), value: fields.value(), contentType });
-}
-
-/** Adds `ttl`, `expiresAt` or `lease` to a put. */
-export function readLifetime(fields: Fields, put: OperationOf<"put">): OperationOf<"put"> {
-  if (!fields.has("lease")) {
-    const deadline = readDeadline(fields, "keep");
-    return deadline === null ? put : { ...put, ...deadline };
-  }
-  if (fields.has("ttl")) fields.fail("lease", givenBeside("ttl"));
-  if (fields.has("expiresAt")) fields.fail("expiresAt", givenBeside("lease"));
-  return { ...put, lease: fields.count("lease", { min: 1, max: Number.MAX_SAFE_INTEGER }) };
-}
-
-const givenBeside = (other: string): string => `and \`${other}\` are both given; give one of them`;
-
-/** Null if neither `ttl` nor `expiresAt` is given. */
-function readDeadline(fields: Fields, word: TtlWord): ReturnType<typeof deadlineOf> | null {
-  const ttl = fields.get("ttl");
-  const expiresAt = fields.get("expiresAt");
-  if (expiresAt === undefined) {
-    if (ttl === undefined) return null;
-    return deadlineOf(parseTtl(ttl, word) ?? fields.wrong("ttl", ttlForm(word)), undefined);
-  }
-  if (ttl !== undefined) fields.fail("expiresAt", givenBeside("ttl"));
-  const date = parseDate(expiresAt);
-  return typeof date === "number" ? { expiresAtMs: date } : fields.wrong("expiresAt", date.advice);
-}
-
-function readBounds(fields: Fields): RowSelection {
-  const bound = (name: string): { [name: string]: string } =>
-    fields.hasInAnyForm(name) ? { [name]: fields.key(name, true) } : {};
-  return { ...bound("prefix"), ...bound("start"), ...bound("end") };
-}
-
-function readDeletedRange(fields: Fields): KeyRange {
-  const selection = readBounds(fields);
-  const all = fields.boolean("all", false);
-  const problem = deletionProblem({ ...selection, all }, { all: '`"all": true`' });
-  if (problem === null) return all ? rangeOf({}) : readRange(fields, selection);
-  const detail = `in \`${fields.path("")}\`, ${problem.detail}`;
-  return endReading(badRequest(detail, fields.path(problem.field)));
-}
-
-/** `prefix`, `start` and `end`: any of them, and at least one. */
-function readRange(fields: Fields, selection = readBounds(fields)): KeyRange {
-  const { start, end } = selection;
-  if (Object.keys(selection).length === 0)
-    fields.fail("prefix", "is missing; give `prefix`, `start` or `end`");
-  if (start !== undefined && end !== undefined && compareKeys(start, end) > 0) {
-    fields.fail("end", backwardsProblem(end));
-  }
-  return rangeOf(selection);
+  const { operations, byName } = requestJson();
+  const declared = byName.get(fields.get("op"));
+  if (declared === undefined)
+    return fields.wrong("op", `one of ${operations.map(([name]) => name).join(", ")}`);
+  if ("purpose" in declared)
+    return fields.fail("op", `${declared.purpose}; send this transaction to /v1/txn`);
+  return declared.read(fields);
 }
 
 // ------------------------------------------------------------------ results
 
 export function resultJson(result: TransactionOperationResult): unknown {
-  const { op } = result;
-  switch (op) {
-    case "put":
-      return { revision: result.revision };
-    case "get":
-    case "getdel":
-    case "touch":
-      return result.row && rowJson(result.row);
-    case "delete":
-    case "deleteRange":
-      return { deleted: result.deleted };
-    case "range": {
-      const rows = result.rows.map(rowJson);
-      return result.more ? { rows, more: true } : { rows };
-    }
-    case "incr":
-    case "max":
-    case "min":
-      return { value: integerJson(result.value) };
-    case "append":
-      return valueJson(result.value);
-    case "revision":
-    case "setValue":
-      return { revision: result.revision };
-    case "leaseGrant":
-    case "leaseRenew":
-    case "leaseRevoke":
-    case "join":
-    case "leave":
-    case "nextJobs":
-    case "moveJob":
-      return { ...result, op: undefined };
-    case "stream":
-      return streamResultJson(result);
-    case "putJob":
-      return { added: result.isAdded };
-    case "finishJob":
-      return { finished: true };
-    default:
-      return unreachable(op);
-  }
+  const toJson = declarationOf(result).json?.result;
+  return toJson === undefined ? { ...result, op: undefined } : toJson(result);
 }

@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../server/app/domains.ts";
 import { keyBytesMax } from "../../../server/state/commands/row.ts";
 import { transactionOfJson } from "../../../server/store/format/transaction-json.ts";
 import { rangeOf } from "../../../server/store/options.ts";

@@ -1,6 +1,7 @@
 /** The operations on streams in the JSON of a transaction, and the bytes that an append stores. */
 
 import { Buffer, isUtf8 } from "node:buffer";
+import * as v from "valibot";
 import { valueBytesMax } from "../../../state/commands/row.ts";
 import {
   chosenOffsetMax,
@@ -18,6 +19,14 @@ import { defaultStreamType, isJsonStream, isTextStream } from "../state/stream-r
 import { parseDate } from "../../../store/format/deadline.ts";
 import type { Fields } from "../../../store/format/json-fields.ts";
 import { excessIn, jsonDepthMax } from "../../../store/format/request-json.ts";
+import {
+  contentTypeField,
+  durationField,
+  valueProperties,
+} from "../../../api/operations/common-fields.ts";
+import { dateField } from "../../../api/operations/deadline-fields.ts";
+import { documented, type FieldSet } from "../../../store/field.ts";
+import type { OperationJson } from "../../../store/format/transaction-json.ts";
 
 const actionsByOp = {
   createStream: "create",
@@ -26,7 +35,7 @@ const actionsByOp = {
   deleteStream: "delete",
 } as const;
 
-export type StreamOp = keyof typeof actionsByOp;
+type StreamOp = keyof typeof actionsByOp;
 
 /** The protocol keeps these paths for subscriptions. */
 export const isReservedName = (name: string): boolean => name.startsWith("__ds/");
@@ -76,7 +85,7 @@ function arrayIn(body: Uint8Array): Uint8Array | null {
   }
 }
 
-export function readStreamJson(fields: Fields, op: StreamOp): StreamOperation {
+function readStreamJson(fields: Fields, op: StreamOp): StreamOperation {
   const name = fields.text("stream");
   const problem = streamNameProblem(name);
   if (problem !== null) fields.fail("stream", problem);
@@ -147,8 +156,50 @@ export function streamOperationJson(operation: StreamOperation): object {
 }
 
 /** `offset` is null if there was no stream to delete. */
-export const streamResultJson = ({ tail, isCreated, isClosed }: StreamResult): object => ({
+const streamResultJson = ({ tail, isCreated, isClosed }: StreamResult): object => ({
   offset: tail && offsetText(tail),
   created: isCreated,
   closed: isClosed,
 });
+
+const ofNewStream = {
+  stream: documented(v.string(), "The name of the stream."),
+  contentType: contentTypeField,
+  ttl: documented(durationField, "A new stream ends after this time without reads and writes."),
+  expiresAt: dateField,
+  keep: documented(durationField, "A new stream keeps each message for this time."),
+};
+const ofStreamEnd = {
+  close: v.boolean(),
+  offset: documented(v.string(), "For an import: the last offset after this operation."),
+};
+
+const request = (op: StreamOp, place: number, fields: FieldSet) => ({
+  [op]: { place, fields, read: (given: Fields) => readStreamJson(given, op) },
+});
+
+export const streamJson: OperationJson<StreamOperation, StreamResult> = {
+  requests: {
+    ...request("createStream", 13, {
+      ...ofNewStream,
+      ...ofStreamEnd,
+      owner: documented(v.string(), "For an import: the writer that may restart the stream."),
+    }),
+    ...request("appendStream", 14, {
+      ...ofNewStream,
+      ...valueProperties,
+      ...ofStreamEnd,
+      after: documented(v.string(), "Fails unless the stream exists, and has this last offset."),
+    }),
+    ...request("restartStream", 15, {
+      ...ofNewStream,
+      owner: documented(
+        v.string(),
+        "Empties the stream, unless another owner has its messages. The stream ends with the job that a condition names. Without `owner`, it ends with the job of the `addJob` before it.",
+      ),
+    }),
+    ...request("deleteStream", 16, { stream: ofNewStream.stream }),
+  },
+  write: streamOperationJson,
+  result: streamResultJson,
+};

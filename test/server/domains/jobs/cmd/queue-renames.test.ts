@@ -3,6 +3,7 @@
 import { Buffer } from "node:buffer";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../../../server/app/domains.ts";
 import { progressType } from "../../../../../client/wire/job-progress.ts";
 import { QueueRenames } from "../../../../../cmd/transfer/queue-renames.ts";
 
