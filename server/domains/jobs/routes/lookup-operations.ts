@@ -15,12 +15,15 @@ import { documented, namedObject, natural, optionalField } from "../../../store/
 import { renderTime } from "../../../store/format/time-text.ts";
 import { clocksOf } from "../store/job-surroundings.ts";
 import { cursorField, nextCursor, ofQueue } from "../store/fields.ts";
-import { infoOf, jobInfo, listedStates } from "../store/job-info.ts";
-import { awaitJobEnd } from "../store/job-lookup.ts";
-import { parentOf } from "../store/job-parent.ts";
+import { infoOf, jobInfo, listedStates, type JobInfo } from "../store/job-info.ts";
+import { awaitJobEnd, findJob, type StoredJob } from "../store/job-lookup.ts";
+import { jobStateIn } from "../state/job-state.ts";
+import { linesIn } from "../state/step-pages.ts";
+import { hashOfLink } from "../state/step-records.ts";
+import { readPages, recordsIn } from "../store/stored-steps.ts";
 import { factsReply, limitText } from "./job-text.ts";
 import { findNewestJob } from "../store/named-jobs.ts";
-import { accessTo } from "../store/queue-access.ts";
+import { accessTo, type QueueAccess } from "../store/queue-access.ts";
 import { heldUpBy, listJobs, statusOf } from "../store/queue-survey.ts";
 
 export const listedJobsMax = 1_000;
@@ -130,3 +133,23 @@ export const queueStatus = operation({
 });
 
 export const lookupOperations: readonly HttpOperation[] = [getJob, listJobsOperation, queueStatus];
+
+/**
+ * Finds the parent of a child. The state of the child has only the id in the keys of the parent, which may be a hash.
+ * A child stays readable if its parent is not, for example without the right on that queue. The result then has no id.
+ */
+async function parentOf(access: QueueAccess, child: StoredJob): Promise<JobInfo["parent"]> {
+  const { parent } = jobStateIn(child.state.value);
+  if (parent === undefined) return undefined;
+  const { queue } = parent;
+  const pages = await readPages(access.store, queue, parent.id);
+  if ("ok" in pages) return { queue };
+  // A later job may have the id of the parent, but lacks the link.
+  const link = hashOfLink(parent.link);
+  const records = recordsIn(pages.flatMap((page) => [...linesIn(page)]));
+  if (!records.some((record) => record.link === link)) return { queue };
+  const found = await findJob({ ...access, queue }, parent.id);
+  if (!found.ok || found.job === null) return { queue };
+  const { id, uniqueId } = infoOf(found.job, parent.id, clocksOf(access.node));
+  return { queue, id, uniqueId };
+}

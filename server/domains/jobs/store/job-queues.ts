@@ -44,9 +44,10 @@ import {
   type TakenJob,
   type Taking,
 } from "./job-port.ts";
-import { firstTokenOf, jobIdsOf, putJobInOrder } from "./new-jobs.ts";
-import type { Store } from "../../../store/store.ts";
-import { addedAnswer } from "./added-jobs.ts";
+import { firstTokenOf, idOfJob, jobIdsOf, putJobInOrder } from "./new-jobs.ts";
+import type { Store, TransactionAnswer } from "../../../store/store.ts";
+import { tokensFrom } from "../../../state/earlier/job-additions.ts";
+import { reusedIdIn } from "../state/reused-ids.ts";
 import { JobExchange, type AskedJobs, type Exchanged } from "./job-exchange.ts";
 import { finishOf, hasToken, tokenInResults, withdrawalOf } from "./job-moves.ts";
 import { JobSearch, type Waiting } from "./job-search.ts";
@@ -283,4 +284,21 @@ export class JobQueues {
     if (!answer.succeeded || isLost) return lostJob;
     return { ok: true, token: tokenInResults(queue, answer.results), revision: answer.revision };
   }
+}
+
+/** Reads the tokens and ids of new jobs from the result of their transaction. */
+function addedAnswer(queue: string, jobs: readonly NewJob[], done: TransactionAnswer): AddedAnswer {
+  if (!done.ok) return failedOperationIn(done)?.cause ?? done;
+  // A repeated request gets the results of its first try, which may be from before an upgrade.
+  const first = tokenInResults(queue, done.results);
+  const results =
+    first === null
+      ? done.results.filter((result) => result.op === "putJob")
+      : tokensFrom(first, jobs).map((token) => ({ token, isAdded: true }));
+  const added = results.map(({ token, isAdded }, at) => ({
+    token: isAdded ? token : null,
+    id: idOfJob(token, jobs[at]?.options),
+    uniqueId: jobs[at]?.options?.idUntil && (reusedIdIn(idOfJob(token)) ?? undefined),
+  }));
+  return { ok: true, jobs: added, revision: done.revision };
 }

@@ -33,12 +33,13 @@ import {
   type ValuesOf,
 } from "../../../store/field.ts";
 import { parseRequestJson } from "../../../store/format/request-json.ts";
-import { levelsJson, seriesJson } from "../store/series-json.ts";
+import { stepText } from "../../../store/format/duration.ts";
 import { parseTimePoint, timePointForm, timePointText } from "../../../store/format/time-point.ts";
 import {
   seriesPointsDefault,
   seriesPointsMax,
   seriesReadMax,
+  type SeriesAnswer,
   type SeriesPort,
 } from "../store/series-port.ts";
 import {
@@ -265,3 +266,23 @@ export const lengthenSeries = operation({
   answer: writtenKind("The levels are lengthened.", v.object({ revision: natural })),
   run: ({ series }, { levels }) => series.lengthen(levels),
 });
+
+/** Times are in milliseconds since 1970. */
+function seriesJson(answer: Extract<SeriesAnswer, { readonly ok: true }>): object {
+  return {
+    from: answer.fromMs,
+    to: answer.toMs,
+    step: stepText(answer.stepMs),
+    series: Object.fromEntries(answer.series),
+    events: answer.events,
+  };
+}
+
+/** How long the buckets of each level are kept, by the time of a bucket: `{"levels": {"10s": "1d", …}}`. */
+function levelsJson(levels: readonly SeriesLevel[]) {
+  return {
+    levels: Object.fromEntries(
+      levels.map(({ stepMs, keptMs }) => [stepText(stepMs), stepText(keptMs)]),
+    ),
+  };
+}
