@@ -83,12 +83,8 @@ export class BackupParts {
     const { driver, path, unpackIn } = this.#place;
     const readFile = async (file: string): Promise<T> => {
       const madeMs = this.tar?.contents.createdMs;
-      const backup = this.#naming(part, () => BackupReader.open(driver, file, madeMs));
-      try {
-        return await run(backup);
-      } finally {
-        backup.close();
-      }
+      using backup = this.#naming(part, () => BackupReader.open(driver, file, madeMs));
+      return await run(backup);
     };
     if (this.tar === null) return readFile(path);
     return withTemporaryFile(async (file) => {
@@ -129,12 +125,8 @@ export class BackupParts {
 }
 
 function tarAt({ disk, path }: DiskPlace): TarLayout {
-  const file = disk.open(path, "read");
-  try {
-    return readTar(file);
-  } finally {
-    file.close();
-  }
+  using file = disk.open(path, "read");
+  return readTar(file);
 }
 
 /** Calls `run` with the backup at `path`, which a user has named. Throws a `StartError` if it is damaged or no backup. */

@@ -39,19 +39,15 @@ export async function check(dataDir: string): Promise<Report> {
     }
     const lines: string[] = [];
     const whole: ComparedNode[] = [];
-    const locks: DirectoryLock[] = [];
-    try {
-      let isWhole = true;
-      for (const node of nodes.length > 0 ? nodes : [path]) {
-        const findings = await checkNode({ disk, driver, path: node }, { lines, whole, locks });
-        if (findings > 0) isWhole = false;
-      }
-      const compared = compareNodes(whole);
-      lines.push(...compared.lines);
-      return { lines, code: isWhole && compared.isEqual ? exitCodes.done : exitCodes.refused };
-    } finally {
-      for (const lock of locks) lock.release();
+    using locks = new DisposableStack();
+    let isWhole = true;
+    for (const node of nodes.length > 0 ? nodes : [path]) {
+      const findings = await checkNode({ disk, driver, path: node }, { lines, whole, locks });
+      if (findings > 0) isWhole = false;
     }
+    const compared = compareNodes(whole);
+    lines.push(...compared.lines);
+    return { lines, code: isWhole && compared.isEqual ? exitCodes.done : exitCodes.refused };
   });
 }
 
@@ -60,7 +56,7 @@ interface Progress {
   /** Undamaged groups, whose data is compared afterwards. */
   readonly whole: ComparedNode[];
   /** The locks are held until all nodes are compared. */
-  readonly locks: DirectoryLock[];
+  readonly locks: DisposableStack;
 }
 
 /** Returns the number of findings. */
@@ -73,7 +69,7 @@ async function checkNode(place: DiskPlace, progress: Progress): Promise<number> 
     lines.push(`${path}: in use by a running node; stop the node and check again`);
     return 1;
   }
-  if (lock) locks.push(lock);
+  locks.use(lock);
   const findings = checkFirstGroup(place, progress);
   return replicaGroupsIn(disk, path).reduce(
     (sum, group) => sum + checkReplica(place, group, progress),

@@ -14,23 +14,19 @@ export async function foreignRestoreObstacle({
   values: { name, force },
 }: Omit<KeyspaceUpload, "file">): Promise<Failure | null> {
   if (source === undefined || source === name || force === true) return null;
-  const store = new RemoteStore(endpoints);
-  try {
-    const listed = await sendOperation(store, listKeyspaces, {});
-    if (!listed.ok) return notApplied(listed);
-    if (listed.answer.keyspaces.some((keyspace) => keyspace.name === name)) return null;
-    const found = await sendOperation(store, listTokens, {});
-    if (!found.ok) return notApplied(found);
-    const named = found.answer.tokens
-      .filter(({ rights }) => rights.admin !== true && Object.hasOwn(rights.keyspaces ?? {}, name))
-      .map((token) => `${token.id} "${token.name}"`);
-    if (named.length === 0) return null;
-    return notApplied(
-      conflict(
-        `tokens of a deleted keyspace ${name} may get the data of ${source}: ${named.join(", ")}; revoke them, use another name, or add --force`,
-      ),
-    );
-  } finally {
-    store.close();
-  }
+  using store = new RemoteStore(endpoints);
+  const listed = await sendOperation(store, listKeyspaces, {});
+  if (!listed.ok) return notApplied(listed);
+  if (listed.answer.keyspaces.some((keyspace) => keyspace.name === name)) return null;
+  const found = await sendOperation(store, listTokens, {});
+  if (!found.ok) return notApplied(found);
+  const named = found.answer.tokens
+    .filter(({ rights }) => rights.admin !== true && Object.hasOwn(rights.keyspaces ?? {}, name))
+    .map((token) => `${token.id} "${token.name}"`);
+  if (named.length === 0) return null;
+  return notApplied(
+    conflict(
+      `tokens of a deleted keyspace ${name} may get the data of ${source}: ${named.join(", ")}; revoke them, use another name, or add --force`,
+    ),
+  );
 }

@@ -37,39 +37,35 @@ export async function recover(options: RecoverOptions): Promise<Report> {
     // The lock file may be missing: kv restore has created the directory, and no node has used it yet.
     if (!disk.exists(`${path}/identity`) && !disk.exists(groupDirectory(path)))
       throw new StartError(`${path} does not contain the files of a node; see --data-dir`);
-    const lock = DirectoryLock.acquire(driver, path);
+    using lock = DirectoryLock.acquire(driver, path);
     if (!lock) throw new StartError(inUseText(path));
-    try {
-      const identity = identityIn(place, options.nodeId);
-      const found = checkGroup(groupIn(place, identity));
-      if (found.configuration) refuseNewerFeatures(found.configuration);
-      const own = requireRecoverable(identity, found);
-      const { lastIndex = 0, lastTerm = 0 } = found.log ?? {};
-      const others = membersIn(identity, found).filter(({ id }) => id !== identity.nodeId);
-      const compared = await compareWithOthers(
-        { place, identity, others, last: { index: lastIndex, term: lastTerm } },
-        options.askMember ?? (async () => null),
-      );
-      const holdsDates = options.holdsDates === true || identity.holdsDates === true;
-      const warning = [
-        ...warningOf(identity, found),
-        ...compared,
-        ...dateLines(found, holdsDates),
-        ...missingKeyspaces({ ...place, holdsDates }, identity, found),
+    const identity = identityIn(place, options.nodeId);
+    const found = checkGroup(groupIn(place, identity));
+    if (found.configuration) refuseNewerFeatures(found.configuration);
+    const own = requireRecoverable(identity, found);
+    const { lastIndex = 0, lastTerm = 0 } = found.log ?? {};
+    const others = membersIn(identity, found).filter(({ id }) => id !== identity.nodeId);
+    const compared = await compareWithOthers(
+      { place, identity, others, last: { index: lastIndex, term: lastTerm } },
+      options.askMember ?? (async () => null),
+    );
+    const holdsDates = options.holdsDates === true || identity.holdsDates === true;
+    const warning = [
+      ...warningOf(identity, found),
+      ...compared,
+      ...dateLines(found, holdsDates),
+      ...missingKeyspaces({ ...place, holdsDates }, identity, found),
+    ];
+    if (!options.isForced) {
+      const lines = [
+        ...warning,
+        "Nothing was changed. Run the command again with --force to recover the node.",
       ];
-      if (!options.isForced) {
-        const lines = [
-          ...warning,
-          "Nothing was changed. Run the command again with --force to recover the node.",
-        ];
-        return { lines, code: exitCodes.usage };
-      }
-      const { clusterId } = becomeCluster({ ...place, identity, own, holdsDates });
-      const done = `Done. Node ${identity.nodeId} is now cluster ${clusterId}. Start it, then add other nodes.`;
-      return { lines: [...warning, done], code: exitCodes.done };
-    } finally {
-      lock.release();
+      return { lines, code: exitCodes.usage };
     }
+    const { clusterId } = becomeCluster({ ...place, identity, own, holdsDates });
+    const done = `Done. Node ${identity.nodeId} is now cluster ${clusterId}. Start it, then add other nodes.`;
+    return { lines: [...warning, done], code: exitCodes.done };
   });
 }
 

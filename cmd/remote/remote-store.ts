@@ -128,6 +128,10 @@ export class RemoteStore implements CommandStore {
     this.#transport.close();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   /** A command may wait for nothing else, and the timer of `AbortSignal.timeout` would not keep its process alive. */
   wallMs(): number {
     return Date.now();

@@ -569,6 +569,10 @@ class SimFile implements DiskFile {
 
   close(): void {}
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   closeLarge(): void {}
 }
 

@@ -103,6 +103,8 @@ export interface ResponseCharge {
 export interface ResponseParts {
   /** Replaces the number of bytes. Returns the failure of the request if the parts have no room. */
   set(bytes: number): Failure | null;
+  /** Sets the bytes to 0. */
+  [Symbol.dispose](): void;
 }
 
 interface Held {
@@ -275,6 +277,7 @@ export class ResponseBudget {
         const ignoredBytes = oldest === parts ? this.#collectedBytes : own;
         return isGrowing ? this.#rejectionOf(bytes, ignoredBytes) : null;
       },
+      [Symbol.dispose]: () => void parts.set(0),
     };
     return parts;
   }

@@ -65,7 +65,7 @@ export class DirectoryLock {
     const flock = flockDirectory(directory);
     if (flock === "held") return true;
     if (typeof flock === "object") flock.close();
-    const database = driver.open(join(directory, "lock"));
+    using database = driver.open(join(directory, "lock"));
     try {
       database.exec("PRAGMA busy_timeout = 0");
       database.prepare("SELECT 1 FROM sqlite_schema").get();
@@ -73,8 +73,6 @@ export class DirectoryLock {
     } catch (error) {
       if (error instanceof SqliteError && error.isBusy) return true;
       throw error;
-    } finally {
-      database.close();
     }
   }
 
@@ -104,5 +102,9 @@ export class DirectoryLock {
     if (typeof this.#flock === "object") this.#flock?.close();
     this.#flock = null;
     this.#database.close();
+  }
+
+  [Symbol.dispose](): void {
+    this.release();
   }
 }

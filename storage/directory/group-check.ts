@@ -312,13 +312,9 @@ const isMissing = (path: string): boolean =>
   walBytes(path) === 0 && (statSync(path, { throwIfNoEntry: false })?.size ?? 0) === 0;
 
 function readState(driver: SqliteDriver, path: string): FoundState {
-  const database = driver.open(path);
-  try {
-    database.exec("PRAGMA locking_mode = EXCLUSIVE");
-    const meta = openSchema(database);
-    const owner = ownerIn(database);
-    return { meta, owner, rowCount: verifyRows(database, hashesOf(meta)) };
-  } finally {
-    database.close();
-  }
+  using database = driver.open(path);
+  database.exec("PRAGMA locking_mode = EXCLUSIVE");
+  const meta = openSchema(database);
+  const owner = ownerIn(database);
+  return { meta, owner, rowCount: verifyRows(database, hashesOf(meta)) };
 }

@@ -50,15 +50,11 @@ export function hasRows(options: GroupCheckOptions, sought: SoughtRows): boolean
 
 function peekState({ directory, driver }: GroupCheckOptions, { start, end }: KeyRange) {
   const read = (path: string) => {
-    const database = driver.open(path);
-    try {
-      database.exec("PRAGMA locking_mode = EXCLUSIVE");
-      const appliedIndex = index(openSchema(database).appliedIndex);
-      const row = database.prepare("SELECT 1 FROM kv WHERE key >= ? AND key < ?").get(start, end);
-      return { appliedIndex, hasRow: row !== null };
-    } finally {
-      database.close();
-    }
+    using database = driver.open(path);
+    database.exec("PRAGMA locking_mode = EXCLUSIVE");
+    const appliedIndex = index(openSchema(database).appliedIndex);
+    const row = database.prepare("SELECT 1 FROM kv WHERE key >= ? AND key < ?").get(start, end);
+    return { appliedIndex, hasRow: row !== null };
   };
   const path = `${directory}/state.sqlite`;
   if (!existsSync(path)) return null;

@@ -78,5 +78,6 @@ const withoutSync = (file: DiskFile): DiskFile => ({
   },
   truncate: (bytes) => file.truncate(bytes),
   close: () => file.close(),
+  [Symbol.dispose]: () => file.close(),
   closeLarge: () => file.closeLarge(),
 });

@@ -89,6 +89,11 @@ export interface DiskFile {
   truncate(bytes: number): void;
   /** Further calls do nothing. */
   close(): void;
+  /**
+   * Calls `close`. Declare a file with `using` only to read it. After a failed write, closing can fail too, and `using` would
+   * hide both codes in a `SuppressedError`.
+   */
+  [Symbol.dispose](): void;
   /** Closes a file that has no name any more, and frees its space in the background. */
   closeLarge(): void;
 }
@@ -148,14 +153,10 @@ export function readFully(
 /** Reads a file, up to `bytesMax`. Null if it does not exist. */
 export function readSmallFile(disk: Disk, path: string, bytesMax: number): Buffer | null {
   if (!disk.exists(path)) return null;
-  const file = disk.open(path, "read");
-  try {
-    const bytes = Buffer.alloc(Math.min(file.size(), bytesMax));
-    readFully(file, 0, bytes);
-    return bytes;
-  } finally {
-    file.close();
-  }
+  using file = disk.open(path, "read");
+  const bytes = Buffer.alloc(Math.min(file.size(), bytesMax));
+  readFully(file, 0, bytes);
+  return bytes;
 }
 
 /** Replaces a file, so that a crash leaves the old content or the new one. The caller syncs the directory. */

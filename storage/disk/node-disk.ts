@@ -130,6 +130,10 @@ class NodeDiskFile implements DiskFile {
     if (!this.#isSyncing) this.#release();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   #release(): void {
     if (this.#writeBack === null) call(this.path, "close", () => closeSync(this.#fd));
     else this.#writeBack.close();

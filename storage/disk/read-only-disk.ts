@@ -92,14 +92,10 @@ export class ReadOnlyDisk implements Disk {
   }
 
   #read(path: string): Uint8Array {
-    const file = this.#real.open(path, "read");
-    try {
-      const bytes = new Uint8Array(file.size());
-      readFully(file, 0, bytes);
-      return bytes;
-    } finally {
-      file.close();
-    }
+    using file = this.#real.open(path, "read");
+    const bytes = new Uint8Array(file.size());
+    readFully(file, 0, bytes);
+    return bytes;
   }
 }
 
@@ -156,6 +152,10 @@ class ReadOnlyFile implements DiskFile {
 
   close(): void {
     this.#real?.close();
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
   }
 
   closeLarge(): void {

@@ -132,15 +132,11 @@ interface FoundHeader {
 }
 
 function readHeader(disk: Disk, path: string): FoundHeader {
-  const file = disk.open(path, "read");
-  try {
-    const start = Buffer.alloc(segmentHeaderBytes);
-    const header = decodeSegmentHeader(start.subarray(0, readFully(file, 0, start)));
-    const isBlank = !header && isAllZero(readWhole(file), segmentHeaderBytes);
-    return { header, isBlank, bytes: file.size() };
-  } finally {
-    file.close();
-  }
+  using file = disk.open(path, "read");
+  const start = Buffer.alloc(segmentHeaderBytes);
+  const header = decodeSegmentHeader(start.subarray(0, readFully(file, 0, start)));
+  const isBlank = !header && isAllZero(readWhole(file), segmentHeaderBytes);
+  return { header, isBlank, bytes: file.size() };
 }
 
 /**

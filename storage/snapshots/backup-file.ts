@@ -331,6 +331,10 @@ export class BackupReader {
   close(): void {
     this.#database.close();
   }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }
 
 function readHead(path: string, database: SqliteDatabase): BackupHead {

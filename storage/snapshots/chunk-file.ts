@@ -155,6 +155,10 @@ export class FileSource implements ByteSource {
   close(): void {
     this.#file.close();
   }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }
 
 /** Bytes that arrive over the network. The caller of `push` limits how many wait here. */

@@ -83,14 +83,12 @@ export class HistoryFile {
   }
 
   #read(digest: StateDigest): SavedHistory | null {
-    const source = new FileSource(this.#options.disk, this.#path);
+    using source = new FileSource(this.#options.disk, this.#path);
     try {
       return source.size > fileBytesMax ? null : this.#decode(source, digest);
     } catch (error) {
       if (error instanceof RangeError || error instanceof SyntaxError) return null;
       throw error;
-    } finally {
-      source.close();
     }
   }
 

@@ -109,6 +109,10 @@ class OpenDatabase implements SqliteDatabase {
     if (this.#database.isOpen !== false) this.#database.close();
     this.#release();
   }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }
 
 class PreparedStatement implements SqliteStatement {

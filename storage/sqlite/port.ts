@@ -103,6 +103,8 @@ export interface SqliteDatabase {
   prepare(sql: string): SqliteStatement;
   /** Finalizes all statements, closes the database, and releases all locks before it returns. */
   close(): void;
+  /** Calls `close`. */
+  [Symbol.dispose](): void;
 }
 
 export interface SqliteDriver {

@@ -43,16 +43,13 @@ export function writeProgress(database: SqliteDatabase, progress: ReplacementPro
  */
 export function readProgress(driver: SqliteDriver, path: string): ReplacementProgress | null {
   if (!existsSync(path)) return null;
-  let database: SqliteDatabase | null = null;
   try {
-    database = driver.open(path);
+    using database = driver.open(path);
     const { json, checksum } = database.prepare(`SELECT * FROM ${table}`).get() ?? {};
     if (typeof json !== "string" || checksum !== crc32(json)) return null;
     return JSON.parse(json) as ReplacementProgress;
   } catch (error) {
     if (error instanceof SqliteError) return null;
     throw error;
-  } finally {
-    database?.close();
   }
 }

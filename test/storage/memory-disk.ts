@@ -189,6 +189,7 @@ export class MemoryDisk implements Disk {
       syncSoon: () => {},
       isBehind: false,
       close: () => {},
+      [Symbol.dispose]: () => {},
       closeLarge: () => {},
     };
   }

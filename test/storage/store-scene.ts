@@ -230,6 +230,7 @@ function withFaults(real: SqliteDriver): SqliteDriver {
         },
         prepare: (sql) => prepare(database, sql),
         close: () => database.close(),
+        [Symbol.dispose]: () => database.close(),
       };
     },
   };

@@ -82,12 +82,8 @@ function* partsOfFile(disk: Disk, path: string, bytes: number): Generator<Uint8A
   for (let offset = 0; offset < bytes; offset += readBytes) {
     const part = Buffer.allocUnsafe(Math.min(readBytes, bytes - offset));
     try {
-      const file = disk.open(path, "read");
-      try {
-        assert(readFully(file, offset, part) === part.length, "a base keeps its size");
-      } finally {
-        file.close();
-      }
+      using file = disk.open(path, "read");
+      assert(readFully(file, offset, part) === part.length, "a base keeps its size");
     } catch (error) {
       throw error instanceof DiskError ? new StartError(error.message) : error;
     }

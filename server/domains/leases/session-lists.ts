@@ -56,24 +56,20 @@ export class StoreSessionLists implements SessionLists {
     if (!listed.ok) return listed;
     const { prefixes, revision, more } = listed;
     const queues: QueueState[] = [];
-    const parts = this.#store.responses?.collect();
+    using parts = this.#store.responses?.collect();
     let last: string | null = null;
     let bytes = 0;
-    try {
-      for (const queue of prefixes) {
-        if (bytes >= defaultLimits.listBytesMax) break;
-        const state = await this.#stateOf(queue, revision);
-        if (!state.ok) return state;
-        last = queue;
-        // The last client may have left since the names were read.
-        if (state.queue === null) continue;
-        queues.push(state.queue);
-        bytes += queue.length + state.queue.value.byteLength;
-        const full = parts?.set(bytes);
-        if (full) return full;
-      }
-    } finally {
-      parts?.set(0);
+    for (const queue of prefixes) {
+      if (bytes >= defaultLimits.listBytesMax) break;
+      const state = await this.#stateOf(queue, revision);
+      if (!state.ok) return state;
+      last = queue;
+      // The last client may have left since the names were read.
+      if (state.queue === null) continue;
+      queues.push(state.queue);
+      bytes += queue.length + state.queue.value.byteLength;
+      const full = parts?.set(bytes);
+      if (full) return full;
     }
     const hasMore = more || last !== (prefixes.at(-1) ?? null);
     return { ok: true, queues, more: hasMore ? queueNameOf(last ?? "") : null, revision } as const;

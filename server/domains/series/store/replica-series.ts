@@ -168,23 +168,19 @@ export class ReplicaSeries implements SeriesPort {
     if (wrong !== null) return wrong;
     const series: [string, readonly SeriesPoint[] | null][] = [];
     const events: string[] = [];
-    const parts = this.#options.responses?.collect();
+    using parts = this.#options.responses?.collect();
     let bytes = 0;
-    try {
-      for (const name of names) {
-        if (series.length > 0) await delay(this.#options.clock, 0);
-        const found = await this.#options.read({ type: "series", name, ...plan }, afterFirst);
-        if (!found.ok) return found;
-        assert(found.answer.type === "series", "a series query returns a series");
-        const { points: buckets, isCount } = found.answer;
-        series.push([name, buckets]);
-        if (isCount) events.push(name);
-        bytes += (buckets?.length ?? 0) * seriesPointBytes;
-        const full = parts?.set(bytes);
-        if (full) return full;
-      }
-    } finally {
-      parts?.set(0);
+    for (const name of names) {
+      if (series.length > 0) await delay(this.#options.clock, 0);
+      const found = await this.#options.read({ type: "series", name, ...plan }, afterFirst);
+      if (!found.ok) return found;
+      assert(found.answer.type === "series", "a series query returns a series");
+      const { points: buckets, isCount } = found.answer;
+      series.push([name, buckets]);
+      if (isCount) events.push(name);
+      bytes += (buckets?.length ?? 0) * seriesPointBytes;
+      const full = parts?.set(bytes);
+      if (full) return full;
     }
     const { level, ageMs, revision } = seen;
     const { fromMs, toMs, stepMs } = plan;
