@@ -121,6 +121,7 @@ const requiredQueries = new Map([
   ["/v1/indexes/rows", "prefix=a&fields=a&"],
   ["/v1/history", "key=a&"],
   ["/v1/jobs/{queue}/list", "state=due&"],
+  ["/v1/streams/appends", "name=a&"],
 ]);
 
 test("what is below the least that the document names is refused", async () => {
