@@ -1,6 +1,5 @@
 /** The import table: everything points at `server/raft`, and it points only at the assertions. */
 
-import { readFileSync } from "node:fs";
 import { builtinModules } from "node:module";
 import { posix } from "node:path";
 import { test } from "uvu";
@@ -185,14 +184,6 @@ const isOfCore = (path: string): boolean =>
 const mayNameFeatures = (path: string): boolean =>
   path === "server/app/domains.ts" || path.startsWith("server/state/earlier/");
 
-/** Files of the core that still import a feature. The list may only shrink. */
-const exceptions = readFileSync(new URL("core-imports.txt", import.meta.url), "utf8")
-  .split("\n")
-  .filter((line) => line !== "");
-
-const isExcepted = (path: string, to: string): boolean =>
-  featureOf(to) !== null && exceptions.includes(path);
-
 /** Each import of a feature by a file of the core, as a line to print. */
 function featureImports({ path, text }: SourceFile): string[] {
   if (!isOfCore(path) || mayNameFeatures(path)) return [];
@@ -231,7 +222,7 @@ function layerViolations({ path, text }: SourceFile): string[] {
   return importsOf(text)
     .map(({ specifier, line }) => ({ to: target(path, specifier), line }))
     .filter(({ to }) => to.startsWith("server/"))
-    .filter(({ to }) => !mayImport(path, to) && !isExcepted(path, to))
+    .filter(({ to }) => !mayImport(path, to))
     .map(({ to, line }) => `${path}:${line}: ${own.part} may not import ${to}`);
 }
 
@@ -375,7 +366,7 @@ function violations(file: SourceFile): string[] {
   return importsOf(file.text)
     .filter(({ specifier, typesOnly }) => {
       const to = target(file.path, specifier);
-      if (rule.may.some((entry) => allows(entry, to)) || isExcepted(file.path, to)) return false;
+      if (rule.may.some((entry) => allows(entry, to))) return false;
       return !(typesOnly && (rule.mayTypes ?? []).some((entry) => allows(entry, to)));
     })
     .map(({ specifier, line }) => `${file.path}:${line}: ${rule.from} may not import ${specifier}`);
@@ -424,8 +415,7 @@ test("the layers of the server import each other in one direction", () => {
 });
 
 test("the core imports no feature", () => {
-  const naming = codeFiles().filter((file) => featureImports(file).length > 0);
-  assert.equal(naming.map(({ path }) => path).sort(), exceptions);
+  assert.equal(codeFiles().flatMap(featureImports), []);
   const text = `import type { A } from "../../server/domains/jobs/state/job-rows.ts";`;
   assert.is(featureImports({ path: "storage/rows/planted.ts", text }).length, 1);
 });
@@ -501,7 +491,6 @@ function circularFolders(files: readonly SourceFile[]): string[] {
     imports.set(folder, found);
     for (const { specifier } of importsOf(text)) {
       const other = posix.dirname(target(path, specifier));
-      if (isExcepted(path, target(path, specifier))) continue;
       if (specifier.startsWith(".") && other !== folder) found.add(other);
     }
   }
