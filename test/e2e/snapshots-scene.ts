@@ -40,8 +40,9 @@ export async function leaveBehind(
   return { down, lastLogIndex };
 }
 
-/** Several tests use this cluster, one after the other. */
-export const shortLogCluster = shared((scope) => Cluster.start(scope, { flags: shortLogFlags }));
+/** The tests of a file use this cluster, one after the other. */
+export const sharedShortLogCluster = () =>
+  shared((scope) => Cluster.start(scope, { flags: shortLogFlags }));
 
 export const bytesOnDisk = (path: string): number => (existsSync(path) ? statSync(path).size : 0);
 export const groupFile = (node: ClusterNode, name: string): string =>

@@ -11,11 +11,13 @@ import {
   groupFile,
   leaveBehind,
   receivedBy,
-  shortLogCluster,
+  sharedShortLogCluster,
   shortLogFlags,
   snapshotCatchUpMs,
 } from "./snapshots-scene.ts";
 import { until } from "./wait.ts";
+
+const shortLogCluster = sharedShortLogCluster();
 
 /** Of a transfer. Ten where there is time: `KV_KILL_POINTS=10`. */
 const killPoints = Number(process.env["KV_KILL_POINTS"] ?? 2);

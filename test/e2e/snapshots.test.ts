@@ -8,10 +8,12 @@ import { scenario } from "./scope.ts";
 import {
   assertNothingLeft,
   leaveBehind,
-  shortLogCluster,
+  sharedShortLogCluster,
   snapshotCatchUpMs,
 } from "./snapshots-scene.ts";
 import { until } from "./wait.ts";
+
+const shortLogCluster = sharedShortLogCluster();
 
 scenario("a follower down past compaction is brought back while writes go on", async (scope) => {
   const cluster = shortLogCluster();

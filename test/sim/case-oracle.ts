@@ -254,21 +254,8 @@ class Trial {
         this.#write({ key, value, contentType: null }, row);
         return { op, revision };
       }
-      case "nextJobs":
-      case "cancelJob":
-      case "putJob":
-      case "finishJob":
-      case "stream":
-      case "appendStep":
-      case "migrateJobs":
-      case "moveJob":
-      case "keepJobHistory":
-        throw new Error("no case has jobs");
-      case "holdDates":
-      case "resumeDates":
-        throw new Error("no case holds dates");
       default:
-        return unreachable(op);
+        throw new Error(`no case has the operation ${op}`);
     }
   }
 
