@@ -196,7 +196,8 @@ const metricRows = (): DeclaredRow[] =>
     .flatMap((path) =>
       Array.from(textOf(path).matchAll(metricDeclaration), ([, called, name = "", type, help]) => {
         if (help === undefined) throw new Error(`${path}: write the help of ${name} as a literal`);
-        return { Metric: code(name), Type: called ?? type ?? "", Meaning: markdownOf(help) };
+        const note = (called ?? type) === "histogram" ? " A histogram." : "";
+        return { Metric: code(name), Meaning: markdownOf(help) + note };
       }),
     );
 

@@ -173,12 +173,4 @@ test("the manual begins with the counter", () => {
   assert.is(partitioned, code.replace(/^if \(import.*\n/m, lastLine), "only the last line differs");
 });
 
-test("the page about messages shows the examples as they are", () => {
-  const page = manualPages().find(({ path }) => path === "docs/objects/messages.md");
-  for (const name of ["transfers", "mail"]) {
-    const [, code] = readFileSync(join(root, `examples/${name}.ts`), "utf8").split("*/\n\n");
-    assert.ok(page?.text.includes(`\`\`\`typescript\n// ${name}.ts\n${code}\`\`\``), name);
-  }
-});
-
 test.run();

@@ -1,11 +1,11 @@
-/** The recipe of `docs/use/large-values.md` under races and faults. The tests run the code of the page. */
+/** `examples/large-values.ts` under races and faults. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { json, type Client } from "../../client/client.ts";
 import { simulate, type Lab } from "../../lab/simulate.ts";
 import { scopedTest } from "../e2e/scope.ts";
-import { codeBlocks, pageAt } from "../style/manual.ts";
+import { pageAt } from "../style/manual.ts";
 import { until } from "../server/domains/jobs/lab/job-scene.ts";
 import { loadRecipes } from "./recipe-code.ts";
 import { relayedClient } from "./relayed-client.ts";
@@ -17,7 +17,7 @@ interface Recipe {
   readonly cleanUp: (signal: AbortSignal) => Promise<void>;
 }
 
-const [program = ""] = codeBlocks(pageAt("docs/use/large-values.md").text, "ts");
+const program = pageAt("examples/large-values.ts").text;
 
 type On = (kv: Client) => Recipe;
 

@@ -1,13 +1,11 @@
-/** With the recipes of the guide, the protocol's own clients write and read while their node is killed. */
+/** With the recipes in `examples`, the protocol's own clients write and read while their node is killed. */
 
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../../../../client/client.ts";
-import { must } from "../../../../../server/base/assert.ts";
 import { lacksProgram } from "../../../../harness/skipped.ts";
-import { codeBlocks } from "../../../../style/manual.ts";
 import { Cluster } from "../../../../e2e/cluster.ts";
 import { root } from "../../../../e2e/executable.ts";
 import { commandSucceeds } from "../../../../e2e/languages/scene.ts";
@@ -19,7 +17,7 @@ import { until } from "../../../../e2e/wait.ts";
 import { missingPackage, toolModules } from "./packages.ts";
 import { waitMs } from "./scene.ts";
 
-const guide = readFileSync(join(root, "docs/use/streams.md"), "utf8");
+const example = (name: string): string => readFileSync(join(root, "examples", name), "utf8");
 const count = 300;
 const numbers = Array.from({ length: count }, (_, at) => at);
 
@@ -66,8 +64,7 @@ scenario("the recipe for TypeScript", async (scope) => {
   if (missing !== null) return lacksProgram(missing);
   const directory = scope.temporaryDirectory();
   symlinkSync(toolModules, join(directory, "node_modules"));
-  const block = codeBlocks(guide, "js").find((each) => each.includes("IdempotentProducer"));
-  const code = must(block, "the guide has the recipe")
+  const code = example("durable-streams.mjs")
     .replace(
       /^producer\.append.*/m,
       `for (let n = 0; n < ${count}; n++) { producer.append(String(n)); await producer.flush(); }`,
@@ -93,7 +90,7 @@ scenario("the recipe for Python", async (scope) => {
     "-r",
     requirements,
   ]);
-  const code = must(codeBlocks(guide, "python")[0], "the guide has the recipe").replace(
+  const code = example("durable_streams_client.py").replace(
     /^readings\.append.*/m,
     `for n in range(${count}): readings.append(n)`,
   );
