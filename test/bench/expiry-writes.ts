@@ -5,6 +5,7 @@
 
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
+import "../../server/app/domains.ts";
 import type * as applier from "../../server/replica/loop/applier.ts";
 import { expireAll, fillExpiring, massKeys } from "../storage/mass-expiry.ts";
 import type * as storeScene from "../storage/store-scene.ts";

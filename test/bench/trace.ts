@@ -4,6 +4,7 @@
  * so the real cost is lower.
  */
 
+import "../../server/app/domains.ts";
 import { systemClock, systemRandom } from "../../node/process/system.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import type { LogStore, Network } from "../../server/ports.ts";

@@ -1,5 +1,6 @@
 /** Transports of nodes that know each other, for tests of the connections between them. */
 
+import "../../server/app/domains.ts";
 import type { BlockNotice } from "../../server/protocol/block-notice.ts";
 import type { PeerIdentity } from "../../server/protocol/peer-identity.ts";
 import type {

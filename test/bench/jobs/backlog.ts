@@ -10,6 +10,7 @@ import { readFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import "../../../server/app/domains.ts";
 import { defaultLimits } from "../../../server/limits.ts";
 import { BenchCluster } from "../cluster.ts";
 import { printColumns } from "../program/columns.ts";

@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../server/app/domains.ts";
 import { encodeJson } from "../../../server/protocol/peer-json.ts";
 import { index } from "../../../server/raft/entry.ts";
 import { controlScene, head } from "./control-scene.ts";

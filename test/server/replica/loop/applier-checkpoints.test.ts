@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../../server/app/domains.ts";
 import { Applier } from "../../../../server/replica/loop/applier.ts";
 import type { DiskMonitor } from "../../../../server/replica/loop/space/disk-monitor.ts";
 import { defaultLimits } from "../../../../server/limits.ts";

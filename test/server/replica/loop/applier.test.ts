@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../../server/app/domains.ts";
 import { Applier, type ApplierOptions } from "../../../../server/replica/loop/applier.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
 import { index, term, type LogEntry } from "../../../../server/raft/entry.ts";
