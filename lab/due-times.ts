@@ -9,6 +9,7 @@ import { isDate, msSince } from "../server/state/commands/dates.ts";
 import { dueInMsOf, isInJobGroupLane, jobOfKey } from "../server/domains/jobs/state/job-rows.ts";
 import type { Row } from "../server/state/commands/row.ts";
 import { heldDatesKey, leaseOfKey } from "../server/state/rows/hidden-rows.ts";
+import { addressOf } from "../server/state/rows/addressed-rows.ts";
 
 export interface DueTime {
   /** Milliseconds from now. Negative if the time has passed. */
@@ -54,9 +55,10 @@ export function* dueTimesIn(rows: Iterable<Row>, clocks: Clocks): Generator<DueT
         inMs: dueInMsOf(job, jobClocks),
         of: (record?.state ?? jobStateIn(value)).isTaken ? "takenJob" : "job",
       };
-    const queue = queueOfGateRow(key);
-    if (queue === null || key === pausedKey(queue)) continue;
-    gateRows.set(key, row);
+    const address = addressOf(key);
+    const queue = queueOfGateRow(address);
+    if (queue === null || address === pausedKey(queue)) continue;
+    gateRows.set(address, row);
     limitedQueues.add(queue);
   }
   if (!areDatesHeld) yield* dates;

@@ -4,12 +4,13 @@ import type { Client } from "../client.ts";
 import { everyKeyWith } from "../values/whole-deletion.ts";
 import { asOneWrite } from "../values/call-effect.ts";
 import { deletedKeysMax } from "../values/selection.ts";
+import { withQueues } from "../keys/queue-choice.ts";
 
 export const clearPrefix = (kv: Client, prefix: string): Promise<void> =>
   asOneWrite(async (effect) => {
     for (;;) {
       const { deleted } = await effect.of(
-        kv.deleteRange(everyKeyWith(prefix), { limit: deletedKeysMax }),
+        kv.deleteRange(withQueues(everyKeyWith(prefix), "keep"), { limit: deletedKeysMax }),
       );
       if (deleted < deletedKeysMax) return;
     }

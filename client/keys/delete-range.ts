@@ -16,21 +16,36 @@ import {
   type WholeWrite,
 } from "../requests/split-write.ts";
 import { badArgument, errorWith, KvError } from "../values/error.ts";
-import { deletedKeysMax, type Selection } from "../values/selection.ts";
+import { deletedKeysMax, type DeletionSelection } from "../values/selection.ts";
 import { shardOfKey } from "../wire/shard-key.ts";
+import { hasImpliedQueues, isUnknownQueues, withoutImpliedQueues } from "./queue-choice.ts";
 
-function deletionOf(selection: Selection, limit: number | undefined): RawRequest {
-  const parameters = { ...selectionParameters(selection), limit: limit?.toString() };
+function deletionOf(selection: DeletionSelection, limit: number | undefined): RawRequest {
+  const { queues } = selection;
+  const parameters = { ...selectionParameters(selection), queues, limit: limit?.toString() };
   return { method: "DELETE", path: `/v1/kv${queryText(parameters, "not_applied")}` };
 }
 
 /** Deletes the keys that `list` shows for `selection`. Of two limits, the smaller one counts. */
 export async function deleteSelected(
   port: DeletionPort,
-  selection: ListOptions,
+  selection: ListOptions & DeletionSelection,
   options: DeleteRangeOptions,
 ): Promise<WholeWrite> {
-  const bounds = selectionParameters(selection);
+  try {
+    return await deleteOnce(port, selection, options);
+  } catch (error) {
+    if (!hasImpliedQueues(selection) || !isUnknownQueues(error)) throw error;
+    return deleteOnce(port, withoutImpliedQueues(selection), options);
+  }
+}
+
+async function deleteOnce(
+  port: DeletionPort,
+  selection: ListOptions & DeletionSelection,
+  options: DeleteRangeOptions,
+): Promise<WholeWrite> {
+  const bounds = { ...selectionParameters(selection), queues: selection.queues };
   const names = selectingNames.filter((name) => !(name in bounds) && isSet(selection[name]));
   if (names.length === 0) return deleteInBounds(port, bounds, options);
   const limit = Math.min(...[selection.limit, options.limit].filter(isSet).map(Number));
@@ -47,13 +62,18 @@ export async function deleteSelected(
     const detail = `a deletion with this \`${cause}\` takes several requests, so it cannot have an \`idempotencyKey\`; remove one`;
     throw badArgument(detail, "idempotencyKey", { outcome: "not_applied" });
   }
+  const { queues, ...listed } = bounds;
+  if (queues !== undefined && queues !== "keep") {
+    const detail = `a deletion with this \`${cause}\` deletes only listed keys, and no queue; remove \`queues\``;
+    throw badArgument(detail, "queues", { outcome: "not_applied" });
+  }
   const given = Object.fromEntries(names.map((name) => [name, selection[name]]));
-  return deleteListed(port, { ...bounds, ...given, limit }, { signal });
+  return deleteListed(port, { ...listed, ...given, limit }, { signal });
 }
 
 async function deleteInBounds(
   port: RequestPort,
-  selection: Selection,
+  selection: DeletionSelection,
   options: DeleteRangeOptions,
 ): Promise<WholeWrite> {
   const { limit, idempotencyKey } = options;
@@ -67,7 +87,12 @@ async function deleteInBounds(
       const detail = `\`limit\` is a whole number from 1 to ${deletedKeysMax}`;
       throw badArgument(detail, "limit", { outcome: "not_applied" });
     }
-    const asked = { ...options, ...selectionParameters(selection) };
+    if (selection.queues === "delete") {
+      const message =
+        '`limit` and `queues: "delete"` cannot be combined for a range that spans shards; remove one, or use `shardOf(key)`';
+      throw errorWith(error as KvError, { message, field: "limit" });
+    }
+    const asked = { ...options, ...selection };
     if (idempotencyKey === undefined) return deleteFirst(port, split, asked);
     const message =
       "`limit` and `idempotencyKey` cannot be combined for a range that spans shards; remove one, or use `shardOf(key)`";
@@ -79,7 +104,7 @@ async function deleteInBounds(
 async function deleteFirst(
   port: RequestPort,
   split: SplitWrite,
-  { prefix, start, end, limit = 0, signal }: Selection & DeleteRangeOptions,
+  { prefix, start, end, queues, limit = 0, signal }: DeletionSelection & DeleteRangeOptions,
 ): Promise<WholeWrite> {
   const options = { signal };
   for (let left = limit; ;) {
@@ -97,7 +122,7 @@ async function deleteFirst(
     const layout = port.layout();
     const shards = keys.map((key) => (layout === null ? 0 : shardOfKey(key, layout)));
     // No key lies between a key and the same key with the smallest character behind it.
-    const listed = { prefix, start, end: `${keys.at(-1)}\u0001` };
+    const listed = { prefix, start, queues, end: `${keys.at(-1)}\u0001` };
     const { deleted, revision } = await split.send((shard) => {
       const count = shards.filter((each) => each === shard).length;
       return count === 0 ? null : deletionOf(listed, count);

@@ -27,10 +27,15 @@ import {
   type PlanClient,
 } from "./call-rows.ts";
 import { deletedFieldsKey } from "./deleted-fields.ts";
+import { withQueues } from "../keys/queue-choice.ts";
 
 const sliceRowsMax = 1_000;
 /** An alarm has three keys, and a transaction at most 128 operations. */
 const sliceAlarmsMax = 40;
+
+/** An object owns its folder, and so the queues in it. */
+const deletionBelow = (key: string, limit: number) =>
+  withQueues({ op: "deleteRange", prefix: `${key}/`, limit } as const, "delete");
 
 /** Deletes an object from outside, and removes its keys. `nowMs` is the time from which a service helps. */
 export async function deleteObject(
@@ -45,7 +50,7 @@ export async function deleteObject(
     .do({ op: "get", key: recordKey(place) }, ...objectDeletionOf(place, nowMs))
     // The nodes reject this range if the rows lie on several shards. The tombstone could never be removed then.
     // It is not read, because the value of a row would be stored with the idempotency key, and take its space again.
-    .do({ op: "deleteRange", prefix: `${kind}/${id}/`, limit: 1 })
+    .do(deletionBelow(`${kind}/${id}`, 1))
     .commit(options);
   const [first] = results;
   const expiry = first?.op === "get" && first.entry ? pendingCallOf(first.entry) : null;
@@ -100,9 +105,7 @@ export async function purgeSlice(
       .when({ key, revision: state.revision }, ...when)
       .do(...plans.flatMap((plan) => plan.do));
   };
-  const slice = await removing(alarms.entries)
-    .do({ op: "deleteRange", prefix: `${key}/`, limit: sliceRowsMax })
-    .commit(options);
+  const slice = await removing(alarms.entries).do(deletionBelow(key, sliceRowsMax)).commit(options);
   const rows = slice.results.at(-1);
   if (rows?.op !== "deleteRange" || rows.deleted === sliceRowsMax || alarms.more) return false;
   const end = removing(deletion === undefined ? [] : [deletion]).do(

@@ -116,9 +116,9 @@ const narrowingNames = without(namesIn(listings), [...read, "oneInstant", "rever
 export const checkedMethods = {
   ...listings,
 
-  "the selection of deleteRange": deletesRange([...selectingNames, "all"]),
+  "the selection of deleteRange": deletesRange([...selectingNames, "all", "queues"]),
   deleteRange: deletesRange([...write, "limit"]),
-  "the operation deleteRange": deletesRange(["op", ...range, "limit", "all"]),
+  "the operation deleteRange": deletesRange(["op", ...range, "limit", "all", "queues"]),
   "the selection of series.delete": deletesRange(
     ["prefix", "all"],
     [...timesOfSeries, ...narrowingNames],

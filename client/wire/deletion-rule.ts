@@ -4,6 +4,11 @@ import { isBounded, type KeyBounds } from "./key-order.ts";
 
 export type DeletedBounds = KeyBounds & { readonly all?: boolean | undefined };
 
+/** What a deletion does with the queues in its range. */
+export const queueChoices = ["keep", "delete"] as const;
+
+export type QueueChoice = (typeof queueChoices)[number];
+
 /** How the caller writes the parts of a selection. */
 interface SelectionWords {
   readonly all: string;

@@ -66,7 +66,7 @@ export function queueOfPage({ key, value }: Pick<Exported, "key" | "value">): st
 }
 
 /**
- * Finds the rows of jobs in a list that has not asked for them, for `--skip-jobs`. Steps are always keys. Jobs are keys under a
+ * Finds the rows of jobs in a list that has not asked for them, for `--skip-jobs`. Steps and jobs are keys under a
  * hold and during their migration, and a list within `QUEUE/due/` shows their states.
  */
 export class SkippedJobs {

@@ -85,7 +85,10 @@ export class TargetQueues {
     try {
       for (const id of (await this.contentOf(other)).ids) ids.add(id);
       await this.#readReceipts(other, imported);
-      for await (const { key } of this.#rowsBelow(valuePrefix, { keysOnly: true })) {
+      for await (const { key } of this.#rowsBelow(valuePrefix, {
+        keysOnly: true,
+        withAddresses: true,
+      })) {
         if (key.endsWith(".done")) ids.add(key.slice(valuePrefix.length, -".done".length));
       }
     } catch (error) {
@@ -117,11 +120,11 @@ export class TargetQueues {
 
   async *#rowsBelow(
     prefix: string,
-    { keysOnly }: { readonly keysOnly: boolean },
+    shown: { readonly keysOnly: boolean; readonly withAddresses?: boolean },
   ): AsyncGenerator<Exported> {
     let after: string | null = null;
     do {
-      const page = await this.#store.list({ prefix, limit: pageRowsMax, keysOnly, after });
+      const page = await this.#store.list({ prefix, limit: pageRowsMax, ...shown, after });
       if (!page.ok) throw new StoreRefused(page);
       yield* page.rows;
       after = page.more ? page.last : null;

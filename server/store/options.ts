@@ -189,6 +189,8 @@ export const isConditional = ({ ifMatch, ifNoneMatch }: WriteOptions): boolean =
 export interface DeleteRowsOptions extends WriteOptions {
   /** Maximum number of rows. Without it, all rows are deleted or, if there are too many, none. */
   readonly limit?: number;
+  /** See `DeleteRangeOperation`. */
+  readonly addresses?: "keep" | "delete";
 }
 
 /** Operations that change one value in place. */

@@ -113,8 +113,8 @@ scenario("a queue keeps all its options, and a second import doubles nothing", a
   await target.run(`$kv export --endpoints 127.0.0.1:${source.port} > file`);
 
   assert.is((await target.run("$kv import file")).err, "");
-  assert.ok(source.store.rows.has("{mail}/due/_used"));
-  assert.not(target.store.rows.has("{mail}/due/_used"));
+  assert.ok(source.store.rows.has("\0part/{mail}/due/_used"));
+  assert.not(target.store.rows.has("\0part/{mail}/due/_used"));
   await assertJobs(to);
 
   await to.jobs("{mail}").schedule("leap", { every: "7d" }, "newer");

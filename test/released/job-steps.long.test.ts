@@ -13,6 +13,7 @@ import { skipped } from "../harness/skipped.ts";
 import { startWorker } from "../server/domains/jobs/lab/job-scene.ts";
 import { buildReleased, checkOutReleased, whyNoHistory } from "./history.ts";
 import { replaceNode } from "./upgrade.ts";
+import { addressesBelow } from "../server/domains/jobs/lab/left-of-queue.ts";
 
 const waitMs = 120_000;
 const endpointsOf = ({ nodes }: Cluster) =>
@@ -65,7 +66,7 @@ scopedTest(
     });
     assert.equal(await jobs.result("j"), [1, "fulfilled", "rejected"]);
     await older.stop();
-    const keys = await Array.fromAsync(kv.keys({ prefix: "q/" }));
+    const keys = await addressesBelow(kv, "q/");
     assert.not.match(keys.join(), ".steps");
   },
 );

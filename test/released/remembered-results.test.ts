@@ -6,13 +6,14 @@ import * as assert from "uvu/assert";
 import "../../server/app/domains.ts";
 import { fingerprintBytes, type Command } from "../../server/state/commands/command.ts";
 import { valueBytesMax, type Row } from "../../server/state/commands/row.ts";
-import { prefixRange } from "../../server/state/commands/key-range.ts";
+import { prefixRange, prefixRange } from "../../server/state/commands/key-range.ts";
 import { rejectionReasons } from "../../server/state/commands/rejection.ts";
 import { decodeResult } from "../../server/state/commands/result-codec.ts";
 import {
   type TransactionOperation,
   leasedKeysMax,
   leaseKeysMax,
+  transactionOf,
 } from "../../server/state/commands/transaction.ts";
 import {
   streamOperation,
@@ -191,8 +192,40 @@ const newestRejections: readonly (readonly TransactionOperation[])[] = [
   [putOf("a", '{"tags":[{}]}')],
 ];
 
+const onQueue = { op: "deleteRange", range: prefixRange("p/"), limit: null } as const;
+const added = (id: string) =>
+  ({
+    op: "putJob",
+    queue: "p",
+    token: `00000000000001-${id}`,
+    state: utf8('{"attempt":0}'),
+    ...plain,
+  }) as const;
+const page = { op: "put", key: "p/job/a.steps000", ...plain, value: line } as const;
+
+/** The transactions that collide with the queue of `rowsWithQueue`. */
+const ofQueues: readonly (readonly TransactionOperation[])[] = [
+  [onQueue],
+  [{ ...onQueue, addresses: "keep" }],
+  [{ op: "delete", key: page.key }],
+  [added("key")],
+  [putOf("p/job/a", "")],
+];
+
+/** A job with a page, a key in the place of a job, and more parts than a deletion can pass. */
+function rowsWithQueue(): MapRows {
+  const rows = new MapRows(new Map());
+  const command = transactionOf([], added("a"));
+  const entry = { index: index(1), timeMs: 1 };
+  execute(rows, new MapRequests(), { command, entry, rules: newestRules() });
+  for (const row of [page, { key: "p/job/key", ...plain }]) rows.put(row, index(1));
+  for (let at = 0; at < 10_000; at++) rows.put({ ...page, key: `p/job/${at}.steps000` }, index(1));
+  return rows;
+}
+
 function rememberedNow(then: readonly TransactionOperation[]): Uint8Array {
-  const [rows, requests] = [new MapRows(new Map()), new MapRequests()];
+  const rows = ofQueues.includes(then) ? rowsWithQueue() : new MapRows(new Map());
+  const requests = new MapRequests();
   const definition = { prefix: "", fields: ["tags[]"], flat: false, isReady: true };
   const indexes = [true, false].map((unique, id) => ({ ...definition, unique, id }));
   const list = utf8(JSON.stringify({ lastId: 1, indexes, dropped: [] }));
@@ -206,12 +239,15 @@ function rememberedNow(then: readonly TransactionOperation[]): Uint8Array {
 }
 
 test("every reason for a rejection is remembered by its code once the feature is in force", () => {
-  const answers = [...remembered(present, true), ...newestRejections.map(rememberedNow)];
+  const answers = [
+    ...remembered(present, true),
+    ...[...newestRejections, ...ofQueues].map(rememberedNow),
+  ];
   const reasons = answers.map((answer) => {
     const result = decodeResult(answer);
     return result?.op === "failed" && "reason" in result.why ? result.why.reason : result;
   });
-  assert.equal([...new Set(reasons)], [...rejectionReasons()]);
+  assert.equal([...new Set(reasons)], rejectionReasons().filter(Boolean));
 });
 
 test.run();

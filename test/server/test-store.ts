@@ -45,6 +45,7 @@ import { ResponseBudget } from "../../server/budget/response-budget.ts";
 import { HistoryFiles } from "../../storage/history/history-files.ts";
 import { SceneHost } from "./scene-host.ts";
 import { TestMachine } from "./test-machine.ts";
+import { partMigrationKey } from "../../server/domains/jobs/state/part-migration.ts";
 
 export interface TestStoreOptions {
   /** Has the timers of waits and watches. Default: the clock of the system. */
@@ -134,10 +135,11 @@ export class TestStore extends ReplicaStore {
     return this.#node.clock;
   }
 
-  /** A copy of all rows, also the hidden and the overdue ones. It lacks the mark of the migration of jobs, which stays for ever. */
+  /** A copy of all rows, also the hidden and the overdue ones. It lacks the marks of the migrations of jobs and parts, which stay for ever. */
   get rows(): ReadonlyMap<string, Row> {
     const rows = new Map(Array.from(this.#node.machine.rows, (row) => [row.key, row]));
     rows.delete(migrationKey);
+    rows.delete(partMigrationKey);
     return rows;
   }
 

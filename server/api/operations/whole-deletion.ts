@@ -1,6 +1,11 @@
 /** A request that deletes everything says `all=true`. An empty bound alone is rejected, because it is usually a variable that is not set. */
 
-import { deletionProblem, type DeletedBounds } from "../../../client/wire/deletion-rule.ts";
+import * as v from "valibot";
+import {
+  deletionProblem,
+  queueChoices,
+  type DeletedBounds,
+} from "../../../client/wire/deletion-rule.ts";
 import { badRequest, type Failure } from "../../store/failure.ts";
 import { optionalField, withTraits } from "../../store/field.ts";
 import { booleanField } from "./common-fields.ts";
@@ -11,6 +16,11 @@ export const allField = optionalField(
     fromText: (text) => (text === "true" ? true : text === "false" ? false : text),
   }),
   "Deletes everything. Without it, an empty selection is rejected.",
+);
+
+export const queuesField = optionalField(
+  v.picklist(queueChoices, "keep or delete"),
+  "What happens to the jobs, steps, results and settings of queues in the range. Without it, a range that has any is rejected, unless it is `all`.",
 );
 
 /** Null if the selection is clear. `bounds` names the parts of the request that select. */

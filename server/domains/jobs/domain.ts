@@ -3,14 +3,14 @@
 import type { Domain } from "../domain.ts";
 import { addJobOperation, jobDeclarations } from "./routes/operations.ts";
 import { jobRules, jobLayer } from "./state/job-rules.ts";
-import { migrationSlices } from "./store/migration-slices.ts";
+import { migrationSlices, partSlices } from "./store/migration-slices.ts";
 import { jobReads } from "./state/job-reads.ts";
 import { pastJobs } from "./store/past-jobs.ts";
 import { jobHints } from "./state/job-hints.ts";
 import { refusalOfEarlierExport } from "./routes/earlier-export.ts";
 import { isPageOfSteps, jobRows } from "./rows.ts";
 import { jobOperations, jobRejections } from "./log-operations.ts";
-import { jobTransactionRule } from "./state/transaction-rule.ts";
+import { jobKeyGuard, jobTransactionRule } from "./state/transaction-rule.ts";
 import { jobQuota } from "./quota.ts";
 import { jobTranslation } from "./routes/transaction-jobs.ts";
 import { jobCondition } from "./store/requested-jobs.ts";
@@ -25,13 +25,14 @@ export const jobs: Domain = {
   operations: jobOperations,
   rejections: jobRejections,
   transactionRule: jobTransactionRule,
+  keyGuard: jobKeyGuard,
   translation: jobTranslation,
   conditions: { queue: jobCondition },
   batchedRoutes: [{ method: "POST", target: /^\/v1\/jobs\/[^/?]+$/, operation: addJobOperation }],
   keyspaceDeclarations: jobDeclarations,
   rules: { jobs: jobRules },
   layer: jobLayer,
-  slices: [migrationSlices],
+  slices: [migrationSlices, partSlices],
   view: jobReads,
   pastView: pastJobs,
 };

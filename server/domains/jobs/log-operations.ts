@@ -24,6 +24,7 @@ import { appendStep } from "./state/step-records.ts";
 import { lostJobFailure, rightsOnJobs } from "./state/transaction-rule.ts";
 import { lostJob, unknownJob } from "./store/job-port.ts";
 import { rehearsedJob, rehearseExchange, rehearseSlice } from "./state/job-hints.ts";
+import { jobsIn } from "./state/job-access.ts";
 
 const { flag } = codec;
 const tokens = codec.list(exchangeJobsMax, tokenCodec);
@@ -146,6 +147,18 @@ export const jobOperations: LogOperations<AnyJobOperation> = {
     failsEarly: true,
     others: rehearseSlice,
   },
+  migrateParts: {
+    ...administers,
+    forms: [{ code: 41, fields: {} }],
+    needsFeature: () => ({ feature: "queue-parts", subject: "the migration of queues" }),
+    run(_, { rows }) {
+      jobsIn(rows).migrateParts();
+      return { op: "delete", deleted: 0 };
+    },
+    mostBytes: addsNothing,
+    failsEarly: true,
+    others: rehearseSlice,
+  },
   keepJobHistory: {
     ...administers,
     forms: [{ code: 37, fields: {} }],
@@ -164,6 +177,35 @@ export const jobRejections: Rejections<"jobs"> = {
     code: 14,
     field: "name",
     text: () => "the job has a record with this name already",
+  },
+  queueInRange: {
+    code: 40,
+    field: "queues",
+    text: (name) =>
+      `the range has jobs, steps, results or settings of the queue ${name}; set \`queues\` to keep to delete only the keys, or to delete to delete the queues too`,
+  },
+  queueIsMoving: {
+    code: 41,
+    field: "queues",
+    text: (name) =>
+      `the range still has too much data of the queue ${name} among its keys; try again when the upgrade has moved that data (see kv health)`,
+  },
+  stepsInUse: {
+    code: 42,
+    field: "key",
+    text: (name) =>
+      `${name} has the steps of an unfinished job, which would run them again; cancel the job instead`,
+  },
+  keyInTheWay: {
+    code: 43,
+    field: "id",
+    text: (name) =>
+      `the job needs the name of the key ${name}; rename or delete that key, or use another id or queue`,
+  },
+  keyOfJob: {
+    code: 44,
+    field: "key",
+    text: (name) => `an unfinished job needs the name ${name}; use another key, or cancel the job`,
   },
   stepsFull: {
     code: 15,

@@ -17,6 +17,7 @@ import { JobOverlay } from "./state/job-overlay.ts";
 import { isRefill } from "./state/job-record.ts";
 import { dueKey, jobOfKey, jobValueKey } from "./state/job-rows.ts";
 import { JobView, stateRowOf } from "./state/job-view.ts";
+import { QueueParts } from "./state/queue-parts.ts";
 
 export const jobQuota: QuotaRules = {
   ofOperations({ rows, done }) {
@@ -68,7 +69,7 @@ class TriedJobs extends JobView implements TrialLayer {
   readonly #jobs: JobOverlay | undefined;
 
   constructor(rows: Rows, rules: Rules) {
-    super(rows);
+    super(new QueueParts(rows));
     this.#jobs = rules.jobs.hasRecords ? new JobOverlay(this.stored) : undefined;
   }
 

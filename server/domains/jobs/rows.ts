@@ -1,6 +1,6 @@
 /**
  * The kinds of rows of jobs. The name in their keys is a queue. A queue is no key, so these rows have no owner: rights and shards
- * follow from the key form of a job (`state/job-view.ts`). A split may rename the queue.
+ * follow from the key form of a job (`state/job-view.ts`). The name of a part is its address. A split may rename the queue.
  */
 
 import { firstKey } from "../../state/commands/key-range.ts";
@@ -18,6 +18,8 @@ import { queueOfPrefix, stateRowOf } from "./state/job-view.ts";
 import { fullPageBytes, pageOfKey } from "./state/step-pages.ts";
 import { stepsIndexPrefix } from "./state/step-upkeep.ts";
 import { takenIndexPrefix } from "./state/taken-jobs.ts";
+import { isAddress, namesParts, partKeyOf, partPrefix } from "./state/part-addresses.ts";
+import { partMigrationKey } from "./state/part-migration.ts";
 
 /** The row follows the state of a job of its queue. */
 const withState =
@@ -54,6 +56,12 @@ const asListedQueue: PlacesOf = (row, split, name) => {
 const asMigration: PlacesOf = (row, split) =>
   toAll(row.value.length === 0 ? row : { ...row, value: migrationRow(firstKey).value }, split);
 
+const withAddress: PlacesOf = (row, split, address) => {
+  const part = split.renamed({ ...row, key: address });
+  split.addAddress(part, 0);
+  return [[split.shardOf(part.key), { ...part, key: partKeyOf(part.key) }]];
+};
+
 /** The length of an id that a node has made. It begins with a counter. */
 const madeIdLength = 20;
 
@@ -78,6 +86,14 @@ export const jobRows: readonly RowKind[] = [
   { ...ofRecords, prefix: queueListPrefix, split: asListedQueue },
   { ...ofRecords, prefix: jobHistoryKey, split: "drop" },
   { ...ofRecords, prefix: migrationKey, split: asMigration },
+  { ...ofRecords, prefix: partMigrationKey, split: asMigration },
+  {
+    prefix: partPrefix,
+    owner: "name",
+    addresses: { hasKey: isAddress, areShownIn: namesParts },
+    export: { lines: "jobs" },
+    split: withAddress,
+  },
   { ...ofLookups, prefix: takenIndexPrefix, split: withJob },
   { ...ofLookups, prefix: jobGroupPrefix, split: withState(() => jobGroupLanes) },
   { ...ofLookups, prefix: stepsIndexPrefix, split: withQueue },

@@ -15,7 +15,7 @@ import {
   recencyHeaders,
   type RecencyValues,
 } from "../../api/operations/read-fields.ts";
-import { allField, unclearDeletion } from "../../api/operations/whole-deletion.ts";
+import { allField, queuesField, unclearDeletion } from "../../api/operations/whole-deletion.ts";
 import { mergedDeletion } from "../../api/shards/each-shard.ts";
 import { defaultLimits } from "../../limits.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
@@ -25,7 +25,7 @@ import { documented, namedObject, natural, withTraits } from "../../store/field.
 import { jsonLengthOf } from "../../store/format/json-pieces.ts";
 import { folderOfPath } from "../../store/format/key-path.ts";
 import type { Store, DeleteRangeAnswer } from "../../store/store.ts";
-import { beyondHistory, deletedKind, keyReadFields } from "./fields.ts";
+import { beyondHistory, definedIn, deletedKind, keyReadFields } from "./fields.ts";
 import { deletedAnswer } from "./key.ts";
 import { mergedRows } from "./merged-rows.ts";
 import {
@@ -34,6 +34,7 @@ import {
   type RowSource,
   type SourcePage,
 } from "../../api/operations/row-listing.ts";
+import type { DeleteRowsOptions } from "../../store/options.ts";
 
 /** Maximum keys in one page. */
 const pageKeysMax = defaultLimits.rangeRowsMax;
@@ -123,7 +124,7 @@ export const deleteBelow = operation({
     "If the keys can be on several shards, each deletes its part.",
   route: "DELETE /v1/kv/{folder}/:",
   ...ofFolder,
-  query: { all: allField },
+  query: { all: allField, queues: queuesField },
   shardBy: (values) => unclear(values) ?? ofFolder.shardBy(values),
   answer: writtenKind(
     deletedKind.description,
@@ -132,17 +133,22 @@ export const deleteBelow = operation({
   ignoresUnrelatedJson: true,
   inPlaceOfHeaders: "it is for a single key",
   overShards: (shards, _, call) => mergedDeletion(shards, call),
-  async run({ store }, { folder: prefix, all }, { once }) {
+  async run({ store }, { folder: prefix, all, queues }, { once }) {
     const failure = unclear({ folder: prefix, all });
     if (failure !== null) return failure;
+    const choice = definedIn({ addresses: queues });
     const answer = await (once.idempotencyKey === undefined
-      ? deleteAll(store, prefix)
-      : store.deleteRange({ prefix }, once));
+      ? deleteAll(store, prefix, choice)
+      : store.deleteRange({ prefix }, { ...once, ...choice }));
     return answer.ok ? deletedAnswer(answer) : answer;
   },
 });
 
-async function deleteAll(store: Store, prefix: string): Promise<DeleteRangeAnswer> {
-  const { answer, before } = await deleteInSlices(store, { prefix });
+async function deleteAll(
+  store: Store,
+  prefix: string,
+  options: DeleteRowsOptions,
+): Promise<DeleteRangeAnswer> {
+  const { answer, before } = await deleteInSlices(store, { prefix }, options);
   return answer.ok || before === 0 ? answer : { ...answer, outcome: "unknown" };
 }

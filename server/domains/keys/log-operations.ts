@@ -29,6 +29,7 @@ import {
 import {
   addsNothing,
   administers,
+  keyGuards,
   readsKey,
   writesKey,
   type LogOperations,
@@ -46,6 +47,12 @@ const { key, value, integer, revision, orNull } = codec;
 const bound = codec.text(keyBytesMax + 8);
 const range = codec.record<KeyRange>({ start: bound, end: bound });
 const rowCount = codec.count(rangeRowsMax);
+const deletedRange = { range, limit: orNull(rowCount) };
+const addressChoice: codec.Codec<"keep" | "delete"> = {
+  bytes: () => 1,
+  write: (writer, choice) => writer.boolean(choice === "delete"),
+  read: (reader) => (reader.boolean() ? "delete" : "keep"),
+};
 const row = orNull(rowCodec);
 const increment = { key, by: integer, min: orNull(integer), max: orNull(integer) };
 
@@ -116,7 +123,19 @@ export const keyOperations: LogOperations<KeyOperation> = {
   },
   deleteRange: {
     ...onRange,
-    forms: [{ code: 6, fields: { range, limit: orNull(rowCount) } }],
+    forms: [
+      { code: 6, when: ({ addresses }) => addresses === undefined, fields: deletedRange },
+      { code: 40, fields: { ...deletedRange, addresses: addressChoice } },
+    ],
+    needsFeature: ({ addresses }) =>
+      addresses === undefined
+        ? null
+        : { feature: "queue-parts", subject: "a deletion that keeps the queues in its range" },
+    // Before the feature, a deletion takes the addresses in its range with it.
+    withoutFeature: ({ addresses, ...earlier }, rows) =>
+      addresses === "keep" && keyGuards().some((each) => each.hasAddressesIn(rows, earlier.range))
+        ? null
+        : earlier,
     result: { code: 6, fields: { deleted: rowCount } },
     run: runDeleteRange,
     rights: (operation) => ({ action: "write", range: operation.range }),

@@ -2,7 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import * as v from "valibot";
-import { deletionProblem } from "../../../client/wire/deletion-rule.ts";
+import { deletionProblem, queueChoices } from "../../../client/wire/deletion-rule.ts";
 import {
   contentTypeField,
   durationField,
@@ -28,6 +28,7 @@ import { endReading, type Fields } from "../../store/format/json-fields.ts";
 import { integerJson, rowJson, valueJson } from "../../store/format/json-row.ts";
 import { backwardsProblem, rangeOf, type RowSelection } from "../../store/options.ts";
 import { integerField, keyLeaseField } from "./fields.ts";
+import { queuesField } from "../../api/operations/whole-deletion.ts";
 
 type OperationOf<Op> = Extract<KeyOperation, { readonly op: Op }>;
 type JsonOf<Op extends KeyOperation["op"]> = NonNullable<LogOperations<KeyOperation>[Op]["json"]>;
@@ -135,15 +136,17 @@ export const keyJson: {
             v.boolean(),
             "Deletes all keys. Without it, an empty selection is rejected.",
           ),
+          queues: queuesField,
         },
         read: (fields) => ({
           op: "deleteRange",
           range: readDeletedRange(fields),
           limit: fields.has("limit") ? fields.count("limit", limits) : null,
+          ...readQueueChoice(fields),
         }),
       },
     },
-    write: writeRange,
+    write: (deletion) => ({ ...writeRange(deletion), queues: deletion.addresses }),
     result: deletedResult,
   },
   incr: {
@@ -255,6 +258,13 @@ function readBounds(fields: Fields): RowSelection {
   const bound = (name: string): { [name: string]: string } =>
     fields.hasInAnyForm(name) ? { [name]: fields.key(name, true) } : {};
   return { ...bound("prefix"), ...bound("start"), ...bound("end") };
+}
+
+function readQueueChoice(fields: Fields): Pick<OperationOf<"deleteRange">, "addresses"> {
+  const given = fields.get("queues");
+  if (given === undefined) return {};
+  const addresses = queueChoices.find((each) => each === given);
+  return { addresses: addresses ?? fields.wrong("queues", '"keep" or "delete"') };
 }
 
 function readDeletedRange(fields: Fields): KeyRange {

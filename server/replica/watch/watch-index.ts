@@ -5,6 +5,7 @@
 
 import { isHidden } from "../../state/rows/hidden-rows.ts";
 import { compareKeys, prefixRange, type KeyRange } from "../../state/commands/key-range.ts";
+import { placesOfKey, prefixesShownIn } from "../../state/rows/addressed-rows.ts";
 
 /** The keys that a watcher follows. An empty prefix stands for all keys except hidden ones. */
 export type Watched =
@@ -13,7 +14,24 @@ export type Watched =
   | { readonly kind: "prefix"; readonly prefix: string }
   /** No prefix is empty or begins with another one. */
   | { readonly kind: "prefixes"; readonly prefixes: readonly string[] }
-  | { readonly kind: "range"; readonly range: KeyRange };
+  | { readonly kind: "range"; readonly range: KeyRange }
+  | { readonly kind: "ranges"; readonly ranges: readonly KeyRange[] };
+
+/** Adds the hidden rows that stand for watched keys (`server/state/rows/addressed-rows.ts`). */
+export function withAddressedRows(watched: Watched): Watched {
+  if (watched.kind === "key") {
+    const keys = placesOfKey(watched.key);
+    return keys.length === 1 ? watched : { kind: "keys", keys: new Set(keys) };
+  }
+  if (watched.kind !== "prefix" && watched.kind !== "range") return watched;
+  const [{ start, end }] = rangesOf(watched) as [KeyRange];
+  const prefixes = ["", ...prefixesShownIn({ start, end })];
+  if (prefixes.length === 1) return watched;
+  if (watched.kind === "prefix")
+    return { kind: "prefixes", prefixes: prefixes.map((prefix) => prefix + watched.prefix) };
+  const ranges = prefixes.map((prefix) => ({ start: prefix + start, end: prefix + end }));
+  return { kind: "ranges", ranges };
+}
 
 export function isWatched(watched: Watched, key: string): boolean {
   switch (watched.kind) {
@@ -27,6 +45,8 @@ export function isWatched(watched: Watched, key: string): boolean {
       return watched.prefixes.some((prefix) => key.startsWith(prefix));
     case "range":
       return isInRange(watched.range, key);
+    case "ranges":
+      return watched.ranges.some((range) => isInRange(range, key));
   }
 }
 
@@ -43,6 +63,8 @@ export function rangesOf(watched: Watched): KeyRange[] {
       return watched.prefixes.map((prefix) => prefixRange(prefix));
     case "range":
       return [watched.range];
+    case "ranges":
+      return [...watched.ranges];
   }
 }
 
@@ -61,7 +83,7 @@ export class WatchIndex<W extends { readonly watched: Watched }> {
 
   add(watcher: W): void {
     const { watched } = watcher;
-    if (watched.kind === "range") this.#ranges.add(watcher);
+    if (watched.kind === "range" || watched.kind === "ranges") this.#ranges.add(watcher);
     else if (watched.kind === "key") insert(this.#byKey, watched.key, watcher);
     else if (watched.kind === "keys") {
       for (const key of watched.keys) insert(this.#byKey, key, watcher);
@@ -74,7 +96,7 @@ export class WatchIndex<W extends { readonly watched: Watched }> {
 
   remove(watcher: W): void {
     const { watched } = watcher;
-    if (watched.kind === "range") this.#ranges.delete(watcher);
+    if (watched.kind === "range" || watched.kind === "ranges") this.#ranges.delete(watcher);
     else if (watched.kind === "key") withdraw(this.#byKey, watched.key, watcher);
     else if (watched.kind === "keys") {
       for (const key of watched.keys) withdraw(this.#byKey, key, watcher);

@@ -23,6 +23,7 @@ import type { RetainedChange, ChangeHistory } from "./change-history.ts";
 import { isWatched, rangesOf, type Watched } from "./watch-index.ts";
 import type { ResponseBudget } from "../../budget/response-budget.ts";
 import type { ChangeEvent, WatchEvent } from "../../store/watching.ts";
+import { addressOf, atAddress } from "../../state/rows/addressed-rows.ts";
 
 /**
  * Why a watcher has ended:
@@ -69,6 +70,21 @@ export interface WatcherOptions {
 const batchEventsMax = 256;
 /** The time after which a batch from the history on disk ends. */
 export const storedBatchMs = 10;
+
+/** Every event is made here, so that none has the key of an addressed row. */
+const eventOf = (
+  { type, key, row, revision, revisionsBefore }: Omit<RetainedChange, "bytes">,
+  before: Row | null,
+  isLast: boolean,
+): ChangeEvent => ({
+  type,
+  key: addressOf(key),
+  row: row && atAddress(row),
+  revision,
+  isLast,
+  before: before && atAddress(before),
+  revisionsBefore,
+});
 
 export class Watcher {
   readonly watched: Watched;
@@ -259,9 +275,7 @@ export class Watcher {
     if (bytes > this.#allowance) return this.#awaitRoom();
     this.#toldRevision = found.next.revision;
     this.#toldCount = found.next.count;
-    return found.changes.map(({ type, key, row, revision, isLast, rowBefore, revisionsBefore }) => {
-      return { type, key, row, revision, isLast, before: rowBefore, revisionsBefore };
-    });
+    return found.changes.map((change) => eventOf(change, change.rowBefore, change.isLast));
   }
 
   /** A search without a match, or a wait for room, may take so long that a client would take the node for silent, and begin it again. */
@@ -346,10 +360,9 @@ export class Watcher {
   }
 
   #eventOf(change: RetainedChange, before: Row | null, hasMore: boolean): ChangeEvent {
-    const { type, key, row, revision, revisionsBefore } = change;
-    if (!hasMore) this.#toldRevision = revision;
+    if (!hasMore) this.#toldRevision = change.revision;
     this.#toldCount = hasMore ? this.#toldCount + 1 : 0;
-    return { type, key, row, revision, isLast: !hasMore, before, revisionsBefore };
+    return eventOf(change, before, !hasMore);
   }
 
   #rowBefore(change: RetainedChange): Row | null {

@@ -94,7 +94,7 @@ export type KeyOperation =
   /** Deletes the row and returns it. */
   | { readonly op: "getdel"; readonly key: string }
   /** Deletes at most `limit` rows. Null: deletes all, and fails if there are more than `rangeRowsMax`. */
-  | { readonly op: "deleteRange"; readonly range: KeyRange; readonly limit: number | null }
+  | DeleteRangeOperation
   | { readonly op: "range"; readonly range: KeyRange; readonly limit: number }
   /**
    * Adds `by`. Fails if the result would be less than `min` or greater than `max`. A missing row counts as
@@ -114,6 +114,14 @@ export type KeyOperation =
   | { readonly op: "append"; readonly key: string; readonly value: Uint8Array }
   /** Puts or deletes the row `heldDatesKey`, with the result of a put or a delete. */
   | { readonly op: "holdDates" | "resumeDates" };
+
+export interface DeleteRangeOperation {
+  readonly op: "deleteRange";
+  readonly range: KeyRange;
+  readonly limit: number | null;
+  /** What happens to the data that has addresses in the range (`../declared/view.ts`). Without it, a domain may reject the deletion. */
+  readonly addresses?: "keep" | "delete" | undefined;
+}
 
 export type LeaseOperation =
   | { readonly op: "leaseGrant"; readonly ttlMs: number }

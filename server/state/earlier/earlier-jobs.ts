@@ -1,4 +1,4 @@
-/** Jobs before the features `release-3` (3.0.0), `job-records` (2.0.0), `step-records` and `job-groups` (1.4.0), `job-turns` (1.2.0) and `job-options` (1.1.0). */
+/** Jobs before the features `queue-parts` and `release-3` (3.0.0), `job-records` (2.0.0), `step-records` and `job-groups` (1.4.0), `job-turns` (1.2.0) and `job-options` (1.1.0). */
 
 import { decodeJson } from "../../base/json.ts";
 import {
@@ -11,7 +11,11 @@ import {
 import type { JobObservers } from "./jobs/indexed-jobs.ts";
 import { jobRulesOf, keyedRules, type KeyedRules } from "./jobs/keyed-rules.ts";
 import { earlierRecordRules } from "./job-returns.ts";
-import { jobRulesOfRecords, type JobRules } from "../../domains/jobs/state/job-rules.ts";
+import {
+  jobRulesOfRecords,
+  recordRules,
+  type JobRules,
+} from "../../domains/jobs/state/job-rules.ts";
 import {
   fieldsOf,
   firstFields,
@@ -21,7 +25,10 @@ import {
 import type { Feature } from "../features/known-features.ts";
 
 export function earlierJobRules(newest: JobRules, has: (feature: Feature) => boolean): JobRules {
-  if (has("job-records")) return has("release-3") ? newest : jobRulesOfRecords(earlierRecordRules);
+  if (has("job-records")) {
+    if (!has("release-3")) return jobRulesOfRecords(earlierRecordRules);
+    return has("queue-parts") ? newest : jobRulesOfRecords({ ...recordRules, hasParts: false });
+  }
   let rules = keyedRules;
   if (!has("step-records")) rules = beforeSteps(rules);
   if (!has("job-groups")) rules = beforeJobGroups(rules);

@@ -20,6 +20,7 @@
  * | `job-options`, `job-turns`, `job-groups`, `step-records` | ignores newer fields and tokens of jobs | `earlier-jobs.ts` |
  * | `job-records` | stores a job as keys | `jobs/` |
  * | `release-3`, which a hold to 2.0.0 lacks too | lets a newer debounced job pass an older one, opens no output in a retry, deletes no progress, and adds one id with and without `idUntil` | `job-returns.ts` |
+ * | `queue-parts` | stores the parts of a queue as keys, deletes them with any range, and rejects no collision with a key | `earlier-jobs.ts` |
  * | `release-3` | lets an open output expire | this file |
  * | `release-3` | ignores the settings in a write to an existing stream | `stream-settings.ts` |
  * | `release-3` | indexes no deep value, and lets a unique index take an array or an object as null | `shallow-indexes.ts` |

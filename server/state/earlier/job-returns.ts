@@ -49,4 +49,5 @@ export const earlierRecordRules: RecordRules = {
   dropEarlierProgress: () => {},
   debounceUpkeep: () => new DeferredJobs(),
   reopensOutputs: false,
+  hasParts: false,
 };

@@ -12,6 +12,7 @@ import {
   type ScanOptions,
 } from "../rows/rows.ts";
 import type { HistoryReader } from "./port.ts";
+import { atAddress, placesOfKey } from "../rows/addressed-rows.ts";
 
 export interface PastSources {
   readonly newest: RowReader;
@@ -73,11 +74,33 @@ export class PastRows implements RowReader {
  * The versions of `key` up to `revision`, the newest first, with the deadlines that they were written with. The last
  * one is the row that the key had at the floor.
  */
-export function* versionsOf(
+export function versionsOf(
   sources: PastSources,
   key: string,
   revision: Index,
+): Iterable<KeyVersion> {
+  return placesOfKey(key)
+    .map((place) => versionsAt(sources, place, revision))
+    .reduce(mergedVersions);
+}
+
+/** An entry that moves a row deletes it in one place, and puts it in the other. Only the put counts. */
+function* mergedVersions(
+  one: Generator<KeyVersion>,
+  other: Generator<KeyVersion>,
 ): Generator<KeyVersion> {
+  const next = (versions: Generator<KeyVersion>) => versions.next().value as KeyVersion | undefined;
+  for (let [a, b] = [next(one), next(other)]; ;) {
+    const order = (a?.revision ?? -1) - (b?.revision ?? -1);
+    const version = order > 0 || (order === 0 && a?.row) ? a : b;
+    if (version === undefined) return;
+    yield { ...version, row: version.row && atAddress(version.row) };
+    if (order >= 0) a = next(one);
+    if (order <= 0) b = next(other);
+  }
+}
+
+function* versionsAt(sources: PastSources, key: string, revision: Index): Generator<KeyVersion> {
   const { history, timeMs, timer } = sources;
   for (const { type, revision: at, row } of history.reader.versions(key, revision, timer)) {
     yield { type, revision: at, row: row && withTtl(row, timeMs) };

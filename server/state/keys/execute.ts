@@ -33,10 +33,11 @@ import { executeOnce, onceResultBytesMax } from "./once.ts";
 import type { Rows } from "../rows/rows.ts";
 import type { Rules } from "./newest-rules.ts";
 import type { RequestStore } from "../port/stored-requests.ts";
-import { transact } from "./transact.ts";
+import { failureByGuards, transact } from "./transact.ts";
 import { resultBytesMax, transactionOf, type FailedResult } from "../commands/transaction.ts";
 import { domainTable } from "../../base/domain-tables.ts";
 import type { Names, NeedList } from "./declared-needs.ts";
+import { isGuarded } from "./log-operation.ts";
 
 export interface Execution {
   readonly command: Command;
@@ -212,6 +213,10 @@ export function executePlain(
   execution: PlainExecution,
 ): CommandResult {
   const { revision, isOnce, rules } = execution;
+  if ((command.op === "put" || command.op === "delete") && isGuarded(command.key)) {
+    const failed = failureByGuards({ rows, rules, conditions: [], operations: [command] });
+    if (failed !== null) return failed;
+  }
   switch (command.op) {
     case "put":
       if (command.ttlMs !== undefined || rows.checks?.covers(command.key) === true)

@@ -11,6 +11,7 @@ import { kindOfRow } from "../rows/row-kinds.ts";
 import type { Index } from "../../raft/entry.ts";
 import type { Rules } from "./newest-rules.ts";
 import type { RowReader, Rows, RowState } from "../rows/rows.ts";
+import { placesOfKey } from "../rows/addressed-rows.ts";
 
 /** Deletes overdue rows until `expiredPerEntry` is reached. A lease is deleted together with all its keys. */
 export function expire(
@@ -49,8 +50,9 @@ export const outlivesDeadline = (rows: RowReader, key: string): boolean =>
 /** The keys that the names in an `expire` stand for. */
 function keysFor(rows: RowReader, names: readonly string[]): readonly string[] {
   const ruleOf = (name: string) => kindOfRow(name)?.expiry?.standsFor;
-  if (!names.some((name) => ruleOf(name) !== undefined)) return names;
-  return [...new Set(names.flatMap((name) => ruleOf(name)?.(rows, name) ?? name))];
+  const keys = names.flatMap((name) => ruleOf(name)?.(rows, name) ?? placesOfKey(name));
+  const isPlain = keys.length === names.length && !names.some((name) => ruleOf(name));
+  return isPlain ? names : [...new Set(keys)];
 }
 
 /**

@@ -29,10 +29,11 @@ import type { KeyRange } from "../commands/key-range.ts";
 import type { EncodedOperation, Form } from "../commands/operation-codec.ts";
 import type {
   TransactionCommand,
+  TransactionCondition,
   TransactionOperation,
   TransactionOperationResult,
 } from "../commands/transaction.ts";
-import type { Rows } from "../rows/rows.ts";
+import type { RowReader, Rows } from "../rows/rows.ts";
 import type { Rules } from "./newest-rules.ts";
 import type { TransactionRun } from "./transaction-run.ts";
 import type { Feature } from "../features/known-features.ts";
@@ -51,6 +52,8 @@ export interface LogOperation<T, Own> extends EncodedOperation<T, Own>, WorkNeed
   readonly mostBytes: (operation: T) => number;
   /** The log feature without which an older node would not apply this operation. The store rejects it until that feature is in force. */
   readonly needsFeature?: (operation: T) => NeededFeature | null;
+  /** The operation to write while that feature is not in force. Null if it would have another effect on these rows. */
+  readonly withoutFeature?: (operation: T, rows: RowReader) => T | null;
   /** It can fail only before its first change. So it needs no overlay if it is the only write of its transaction. */
   readonly failsEarly?: boolean;
   /** It cannot fail. A transaction needs no overlay if all its operations are of this kind, and pass this test. */
@@ -92,6 +95,23 @@ export type LogOperations<All extends TransactionOperation> = {
   readonly [Op in All["op"]]: Declared<Named<All, Op>, Named<TransactionOperationResult, Op>>;
 };
 
+/** One side of a transaction, before it runs. */
+export interface CheckedWrite {
+  readonly rows: Rows;
+  readonly rules: Rules;
+  readonly conditions: readonly TransactionCondition[];
+  readonly operations: readonly TransactionOperation[];
+}
+
+/** Lets a domain reject operations on keys that it has a claim on. */
+export interface KeyGuard {
+  /** Every write of a key calls it. If false, no operation on the key is rejected. */
+  readonly covers: (key: string) => boolean;
+  readonly rejectionOf: (operation: TransactionOperation, write: CheckedWrite) => Failed | null;
+  /** Whether a deletion of the range would delete data of the domain that is no key. */
+  readonly hasAddressesIn: (rows: RowReader, range: KeyRange) => boolean;
+}
+
 /** What a domain adds to whole transactions, whichever domains their operations belong to. */
 export interface TransactionRule {
   /** The rights that a token needs besides those for each condition and each operation. */
@@ -108,6 +128,7 @@ export interface TransactionRule {
 export interface DeclaresOperations {
   readonly operations?: Partial<LogOperations<TransactionOperation>>;
   readonly transactionRule?: TransactionRule;
+  readonly keyGuard?: KeyGuard;
 }
 
 export type AnyLogOperation = LogOperation<TransactionOperation, TransactionOperationResult>;
@@ -128,6 +149,15 @@ export const declarationOf = ({ op }: Pick<TransactionOperation, "op">): AnyLogO
 export const transactionRules = domainTable((domains: readonly DeclaresOperations[]) =>
   domains.flatMap(({ transactionRule }) => transactionRule ?? []),
 );
+
+export const keyGuards = domainTable((domains: readonly DeclaresOperations[]) =>
+  domains.flatMap(({ keyGuard }) => keyGuard ?? []),
+);
+
+export function isGuarded(key: string): boolean {
+  for (const { covers } of keyGuards()) if (covers(key)) return true;
+  return false;
+}
 
 // ------------------------------------------------------------------ common parts of declarations
 

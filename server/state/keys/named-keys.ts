@@ -9,6 +9,7 @@ import type { KeyNeed, Need } from "../port/prefetch.ts";
 import { leaseOfKey } from "../rows/hidden-rows.ts";
 import type { RowReader } from "../rows/rows.ts";
 import { declaredNeeds, needsOfWork, visitParts, type Work } from "./declared-needs.ts";
+import { placesOfKey } from "../rows/addressed-rows.ts";
 
 const namesItsKey = ({ kind }: TransactionCondition): boolean =>
   kind !== "holder" && kind !== "unchanged";
@@ -42,5 +43,5 @@ export function namedKeysIn(needs: readonly Need[]): string[] {
   const keys = new Set<string>();
   for (const need of needs)
     if (need.kind === "key" && leaseOfKey(need.key) === null) keys.add(need.key);
-  return [...keys];
+  return [...keys].flatMap(placesOfKey);
 }

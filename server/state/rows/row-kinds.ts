@@ -10,6 +10,7 @@
  * |---|---|
  * | `owner` | the rights of a token, the rules of a shard, a split |
  * | `history` | watches, and the history on disk |
+ * | `addresses` | watches, the versions of a key, and `expire` (`addressed-rows.ts`) |
  * | `expiry` | the command `expire` |
  * | `cache` | the table of rows in `storage` |
  * | `export`, `split` | `kv export` and a split (`server/store/row-transfer.ts`) |
@@ -23,6 +24,7 @@ import type { Index } from "../../raft/entry.ts";
 import type { Row } from "../commands/row.ts";
 import { isHidden } from "./hidden-rows.ts";
 import type { RowReader, Rows } from "./rows.ts";
+import type { KeyRange } from "../commands/key-range.ts";
 
 /** The part of a `RowKind` that a node reads. */
 export interface StoredKind {
@@ -38,8 +40,17 @@ export interface StoredKind {
    * `none`: the rows are read only at the newest revision, and are never watched. Default: the history has every change.
    */
   readonly history?: "partial" | "none";
+  /** The name of each row is its address, and the row stands for that key. */
+  readonly addresses?: AddressRules;
   readonly expiry?: ExpiryRules;
   readonly cache?: CacheHints;
+}
+
+export interface AddressRules {
+  /** Whether a row may stand for this key. It decides what an `expire` does, so a change needs a feature. */
+  readonly hasKey: (key: string) => boolean;
+  /** Whether a watch of the range follows the rows. The view of the domain must agree. */
+  readonly areShownIn: (range: KeyRange) => boolean;
 }
 
 /** These rules decide what a log entry does, so a change needs a feature. */

@@ -1,14 +1,20 @@
-/** The committed changes with each job in its key form, whether it is stored as keys or as a record. The migration of a job changes no value. */
+/** The committed changes with each job in its key form, whether it is stored as keys or as a record, and each part at its address. The migration of a job changes no value. */
 
 import { CommittedChanges, type CommittedChange } from "../../../lab/state/changes.ts";
 import { areEqualBytes, type Row } from "../../../server/state/commands/row.ts";
 import { jobInRow, keysOfJob } from "../../server/domains/jobs/state/key-form.ts";
+import { addressOf, atAddress } from "../../../server/state/rows/addressed-rows.ts";
 
 export class JobHistory extends CommittedChanges {
   /** Call it for each entry, in their order. */
   follow(stored: CommittedChanges, index: number): void {
     const changes = stored.of(index);
-    const rows = new Map(changes.map(({ key, after }) => [key, after]));
+    const rows = new Map<string, Row | null>();
+    for (const { key, after } of changes) {
+      // The migration of a part deletes its key, and puts its hidden row.
+      const address = addressOf(key);
+      if (after !== null || !rows.has(address)) rows.set(address, after && atAddress(after));
+    }
     const keysAt = (row: Row | null, at: number): Row[] => {
       const job = jobInRow(row);
       return job === null ? [] : keysOfJob(job, (key) => stored.rowAt(key, at));

@@ -11,6 +11,7 @@ import { badRequest, type Failure } from "../../../store/failure.ts";
 import type { Store } from "../../../store/store.ts";
 import { streamRowsPrefix } from "../../streams/state/stream-rows.ts";
 import { jobOfKey } from "../state/job-rows.ts";
+import { isAddress } from "../state/part-addresses.ts";
 
 const pageRows = 1_000;
 
@@ -31,14 +32,20 @@ async function incompleteExport(
   { prefix = "", cursor, revision }: ListQuery,
 ): Promise<Failure | null> {
   const page = { prefix, keysOnly: true, ...(revision !== undefined && { revision }) };
+  const asked = { ...page, after: cursor ?? null, limit: pageRows };
   const [keys, streams] = await Promise.all([
-    store.list({ ...page, after: cursor ?? null, limit: pageRows, withAddresses: true }),
+    store.list({ ...asked, withAddresses: true }),
     store.list({ ...page, prefix: streamRowsPrefix + prefix, limit: 1 }),
   ]);
   if (!keys.ok) return keys;
   if (!streams.ok) return streams;
-  if (streams.rows.length === 0 && keys.rows.every(({ key }) => jobOfKey(key) === null))
-    return null;
+  const addresses = keys.rows.filter(({ key }) => isAddress(key));
+  const shown = addresses.length === 0 ? keys : await store.list(asked);
+  if (!shown.ok) return shown;
+  const shownKeys = new Set(shown.rows.map(({ key }) => key));
+  const hasParts = addresses.some(({ key }) => !shownKeys.has(key));
+  const hasJobs = keys.rows.some(({ key }) => jobOfKey(key) !== null);
+  if (streams.rows.length === 0 && !hasJobs && !hasParts) return null;
   return badRequest(
     "kv export of 1.4.0 would leave out jobs or streams; upgrade kv. If this is another program, add jobs=false",
     "jobs",

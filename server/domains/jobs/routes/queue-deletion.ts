@@ -28,11 +28,17 @@ import { counted } from "../../../store/format/counted.ts";
 import { reply } from "../../../store/format/reply-forms.ts";
 import type { ListRowsOptions } from "../../../store/options.ts";
 import { ofQueue } from "../store/fields.ts";
+import { pageOfKey } from "../state/step-pages.ts";
+import { isAddress, partPrefix, partRangeOf } from "../state/part-addresses.ts";
+import { partMigrationKey } from "../state/part-migration.ts";
+import { addressOf } from "../../../state/rows/addressed-rows.ts";
+import { afterKey } from "../../../state/commands/key-range.ts";
+import { local } from "../store/queue-lanes.ts";
 
 interface Part {
   readonly prefix: string;
   readonly listing?: Pick<ListRowsOptions, "keysOnly" | "withAddresses" | "reverse">;
-  /** The keys to delete for a listed row. A program may have put other keys there. `isJob` says whether a job has a key as its value. */
+  /** The keys to delete for a listed row. A program may have put other keys there. `isJob` says whether a job has a key as its value or its page. */
   readonly keysOf: (row: Row, isJob: (key: string) => boolean) => string[];
 }
 
@@ -46,7 +52,8 @@ const partsOf = (name: string): Part[] =>
       {
         prefix: values,
         listing: { keysOnly: true, withAddresses: true },
-        keysOf: ({ key }, isJob) => (isJob(key) || isLeftByJob(key) ? [key] : []),
+        // The pages of a job go with that job.
+        keysOf: ({ key }, isJob) => (isJob(key) !== isLeftByJob(key) ? [key] : []),
       },
       {
         prefix: duePrefix(queue),
@@ -71,16 +78,18 @@ const partsOf = (name: string): Part[] =>
     ];
   });
 
-/** The tokens of the jobs of the queue that have a record or a hint, by the keys of their values among these rows. */
+/** The tokens of the jobs of the queue that have a record or a hint, by the keys of their values and pages among these rows. */
 async function tokensByValueKey(
   replica: JobReplica,
   prefix: string,
   rows: readonly Row[],
 ): Promise<Map<string, string> | Failure> {
   const named = rows.flatMap(({ key }) => {
-    const job = jobOfValueKey(key);
-    const isOwn = job !== null && jobValueKey(job.queue, "") === prefix;
-    return isOwn ? { key, recordKey: recordKeyOf(job.queue, job.id) } : [];
+    const page = pageOfKey(key);
+    const job = page ?? jobOfValueKey(key);
+    if (job === null || jobValueKey(job.queue, "") !== prefix) return [];
+    const queues = page === null ? [job.queue] : [job.queue, failedQueue(job.queue)];
+    return queues.map((queue) => ({ key, recordKey: recordKeyOf(queue, job.id) }));
   });
   // Each read may wait for a slice of the migration, so all keys share one.
   const records = await localRows(
@@ -91,6 +100,26 @@ async function tokensByValueKey(
   return new Map(
     named.flatMap(({ key }, at) => (records[at] ? [[key, tokenInRecord(records[at])]] : [])),
   );
+}
+
+/** The keys among these rows that only look like parts. Before the end of `part-migration.ts`, their place does not tell. */
+async function keysOfUsers(
+  replica: JobReplica,
+  rows: readonly Row[],
+): Promise<Set<string> | Failure> {
+  const addresses = rows.filter(({ key }) => isAddress(key));
+  const [first, last] = [addresses[0], addresses.at(-1)];
+  if (first === undefined || last === undefined) return new Set();
+  const position = await replica.get(partMigrationKey, local);
+  if (!position.ok) return position;
+  if (position.row?.value.length !== 0) return new Set();
+  const hidden = partRangeOf({ start: first.key, end: afterKey(last.key) });
+  const asked = { prefix: partPrefix, ...hidden, keysOnly: true, limit: 2 * operationsMax };
+  const parts = await replica.list({ ...asked, ...local });
+  if (!parts.ok) return parts;
+  const keys = new Set(addresses.map(({ key }) => key));
+  for (const { key } of parts.rows) keys.delete(addressOf(key));
+  return keys;
 }
 
 const foreignPlace = badRequest(
@@ -138,7 +167,10 @@ export const deleteQueue = operation({
       const values = await tokensByValueKey(node.replica, prefix, page.rows);
       if ("ok" in values) return notApplied(values);
       for (const [key, token] of values) if (token.startsWith(scheduleLane)) ofSchedules.add(key);
-      keys.push(...page.rows.flatMap((row) => keysOf(row, (key) => values.has(key))));
+      const own = listing?.withAddresses ? await keysOfUsers(node.replica, page.rows) : new Set();
+      if ("ok" in own) return notApplied(own);
+      const ofQueues = page.rows.filter(({ key }) => !own.has(key));
+      keys.push(...ofQueues.flatMap((row) => keysOf(row, (key) => values.has(key))));
       [next, listedAt] = [page.more ? (page.last ?? undefined) : undefined, page.revision];
     }
     const then = [...new Set(keys)].map((key) => ({ op: "delete", key }) as const);

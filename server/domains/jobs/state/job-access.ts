@@ -14,6 +14,8 @@ export interface Jobs extends JobReader, Table {
   readonly removed: readonly Job[];
   /** Executes a slice of the migration. */
   migrate(): void;
+  /** Executes a slice of `part-migration.ts`. */
+  migrateParts(): void;
 }
 
 export const jobTableName: unique symbol = Symbol("jobs");

@@ -43,7 +43,7 @@ const slotsPerWindow = 32;
 
 const encoder = new TextEncoder();
 
-function limitIn(row: Row | null): RateLimit | null {
+export function limitIn(row: Pick<Row, "value"> | null): RateLimit | null {
   const { max, perMs } = ((row && decodeJson(row.value)) ?? {}) as Record<string, unknown>;
   return isCount(max) && isCount(perMs) && max > 0 && perMs > 0 ? { max, perMs } : null;
 }
@@ -51,12 +51,12 @@ function limitIn(row: Row | null): RateLimit | null {
 /** The highest limit on taken jobs. An exchange reads one small row for each taken job. */
 export const concurrencyMax = 10_000;
 
-export function concurrencyIn(row: Row | null): number | null {
+export function concurrencyIn(row: Pick<Row, "value"> | null): number | null {
   const { max } = ((row && decodeJson(row.value)) ?? {}) as Record<string, unknown>;
   return isCount(max) && max > 0 && max <= concurrencyMax ? max : null;
 }
 
-const isTakes = (json: unknown): json is Takes =>
+export const isTakes = (json: unknown): json is Takes =>
   Array.isArray(json) && json.length === 2 && json.every(isCount);
 
 export class JobGate {

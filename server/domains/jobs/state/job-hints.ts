@@ -6,7 +6,9 @@
 import { noRows, type DomainNeeds, type NeedList } from "../../../state/keys/declared-needs.ts";
 import type { RangeNeed, StagesNeed } from "../../../state/port/prefetch.ts";
 import { sliceLimits } from "./job-migration.ts";
-import { duePrefixOf, mayBeOfJob } from "./job-rows.ts";
+import { duePrefixOf } from "./job-rows.ts";
+import { mayCollide } from "./key-collisions.ts";
+import { namesParts, partRangeOf } from "./part-addresses.ts";
 import { listedQueuesIn, prefixesIn } from "./job-view.ts";
 import type { NextJobsOperation } from "./job-operations.ts";
 
@@ -29,11 +31,11 @@ export const rehearseSlice = (_: unknown, list: NeedList): void =>
 
 export const jobHints: DomainNeeds = {
   behindKey({ key }, list) {
-    if (mayBeOfJob(key)) list.rehearse(rowsPerJob, true);
+    if (mayCollide(key)) list.rehearse(rowsPerJob, true);
   },
   behindRange(need, list) {
     const rowCount = (need.use === "count" ? 1 : need.limit) * rowsPerJob;
-    if (duePrefixOf(need.range) !== null) list.rehearse(rowCount, false);
+    if (duePrefixOf(need.range) !== null || namesParts(need.range)) list.rehearse(rowCount, false);
     else if (need.use === "delete") list.add(needOfDeletedQueues(need, list));
   },
 };
@@ -44,7 +46,8 @@ const needOfDeletedQueues = ({ range, limit }: RangeNeed, list: NeedList): Stage
   rowCount: Math.ceil(limit * rowsPerJob),
   isEarly: false,
   *stages(rows, keysMax) {
-    yield [{ kind: "range", range: listedQueuesIn(range), limit, use: "delete" }];
+    const hidden = [listedQueuesIn(range), partRangeOf(range)];
+    yield hidden.map((each) => ({ kind: "range", range: each, limit, use: "delete" }) as const);
     const [prefix] = prefixesIn(rows, range);
     if (prefix !== undefined) yield* list.rehearsal(rows, keysMax);
   },

@@ -31,6 +31,7 @@ import { jobStateIn } from "./job-state.ts";
 import { JobTable } from "./job-table.ts";
 import { JobView, stateRowOf } from "./job-view.ts";
 import { jobTableName } from "./job-access.ts";
+import { addressOf } from "../../../state/rows/addressed-rows.ts";
 
 export interface JobEntry {
   readonly revision: Index;
@@ -162,7 +163,9 @@ export class JobKeys extends JobView {
     return true;
   }
 
-  override remove(key: string, why?: "delete" | "expire"): RowRevisions | null {
+  override remove(given: string, why?: "delete" | "expire"): RowRevisions | null {
+    // An expiry names the hidden row of a part, and the observers need its address.
+    const key = why === "expire" ? addressOf(given) : given;
     if (!mayBeOfJob(key)) return super.remove(key, why);
     const place = jobOfKey(key);
     const named = place ?? jobOfValueKey(key);

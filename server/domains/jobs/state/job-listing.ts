@@ -1,6 +1,6 @@
 /**
  * The keys together with both keys of each job's key form (`job-view.ts`), in the order of the keys. An export lists these rows.
- * Scans must go forward.
+ * Scans must go forward. They have the parts too, if the rows below can show them.
  */
 
 import { duePrefix, jobValueKey } from "./job-rows.ts";
@@ -65,7 +65,8 @@ export class JobListing implements RowReader {
   }
 
   scan(range: KeyRange, options: ScanOptions): Iterable<Row> {
-    return mergeRows(this.#rows.scan(range, options), this.#jobsIn(range, options), options);
+    const keys = this.#rows.scan(range, { ...options, withAddresses: true });
+    return mergeRows(keys, this.#jobsIn(range, options), options);
   }
 
   /** The keys of two queues can alternate only if one name begins with the other. So few runs are open at a time. */

@@ -8,7 +8,7 @@
  *      a new cluster needs no slice.
  *
  * All keys are read, because the oldest jobs have no hint. A job keeps its token and its state, and so its place, its lease and its group.
- * Its steps and its result stay keys.
+ * `part-migration.ts` moves its steps and its result.
  */
 
 import { decodeJson, isCount } from "../../../base/json.ts";

@@ -83,6 +83,7 @@ import {
   type NextJobsResult,
   type PutJobOperation,
 } from "./job-operations.ts";
+import { keyInTheWayOf } from "./key-collisions.ts";
 
 /** The rows on which an operation on jobs runs, and the revision of its changes. The operations of a transaction share this object. */
 export interface JobScope {
@@ -131,7 +132,7 @@ function putJob(
   { rows, revision }: JobScope,
   operation: PutJobOperation,
   rules: RecordRules,
-): TransactionOperationResult {
+): TransactionOperationResult | Failed {
   const [{ op, queue, placing }, jobs] = [operation, jobsIn(rows)];
   const asked = must(partsOfToken(operation.token), "the codec has checked the token");
   let [{ id, dueMs, ordinal }, stateBytes] = [asked, operation.state];
@@ -142,6 +143,8 @@ function putJob(
     const holder = other !== null && holdsIdOf(other, added) ? other : null;
     id = idToAdd(rows, jobs, { queue, id, state: stateBytes });
     const isTaken = isIdTaken(rows, queue, id);
+    const inTheWay = rules.hasParts ? keyInTheWayOf(rows, { ...added, id }, isTaken) : null;
+    if (inTheWay !== null) return rejected("keyInTheWay", inTheWay);
     if (isTaken || holder !== null) {
       // An untried job returns beside its successor, so a job of each form may wait.
       const debounces = isDebounced(added) || (holder !== null && isDebounced(holder));

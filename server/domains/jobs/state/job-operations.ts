@@ -14,7 +14,16 @@ declare module "../../../state/commands/transaction.ts" {
 
 declare module "../../../state/commands/rejection.ts" {
   interface RejectionReasons {
-    readonly jobs: "jobLost" | "jobUnknown" | "stepStored" | "stepsFull";
+    readonly jobs:
+      | "jobLost"
+      | "jobUnknown"
+      | "stepStored"
+      | "stepsFull"
+      | "queueInRange"
+      | "queueIsMoving"
+      | "stepsInUse"
+      | "keyInTheWay"
+      | "keyOfJob";
   }
 }
 
@@ -34,6 +43,8 @@ export type JobOperation =
 export type AnyJobOperation =
   | JobOperation
   | AppendStepOperation
+  /** A slice of `part-migration.ts`, with the result of a delete. */
+  | { readonly op: "migrateParts" }
   /** See `job-history.ts`. It has the result of a delete. */
   | { readonly op: "keepJobHistory" };
 

@@ -101,6 +101,8 @@ export class JobOverlay implements Jobs {
 
   migrate(): void {}
 
+  migrateParts(): void {}
+
   overlay(changes: ReadonlyMap<string, Row | null>): JobOverlay {
     return new JobOverlay(this, changes);
   }

@@ -1,4 +1,4 @@
-/** Chooses the queries that see jobs in their key form (`job-view.ts`), and counts jobs without reading their records. */
+/** Chooses the queries that see jobs in their key form (`job-view.ts`) and parts at their addresses, and counts jobs without reading their records. */
 
 import type { View } from "../../../state/declared/view.ts";
 import type { CountQuery, CountResult, Query } from "../../../state/commands/command.ts";
@@ -11,13 +11,15 @@ import { isMigrating } from "./job-migration.ts";
 import { recordPrefix } from "./job-record.ts";
 import { duePrefixOf, mayBeOfJob, partsOfToken } from "./job-rows.ts";
 import { JobView } from "./job-view.ts";
+import { isAddress, namesParts } from "./part-addresses.ts";
+import { QueueParts } from "./queue-parts.ts";
 
 export const listsJobs = (query: Query): boolean =>
   query.type === "list" && query.withAddresses === true;
 
 export const jobReads: View = {
   concerns(query) {
-    if (query.type === "get") return mayBeOfJob(query.key);
+    if (query.type === "get") return mayBeOfJob(query.key) || isAddress(query.key);
     if (query.type !== "list" && query.type !== "count") return query.type === "transaction";
     if (query.withAddresses === true || (query.type === "count" && query.onlyAddresses === true))
       return true;
@@ -25,9 +27,10 @@ export const jobReads: View = {
     // No listing may keep records, because their changes are not reported.
     return isHidden(range.start)
       ? range.start.startsWith(recordPrefix)
-      : duePrefixOf(range) !== null;
+      : duePrefixOf(range) !== null || namesParts(range);
   },
-  over(rows, query) {
+  over(stored, query) {
+    const rows = new QueueParts(stored);
     if (listsJobs(query)) return new RedirectedReads(rows, new JobListing(rows));
     return query.type === "count" && query.withAddresses !== true ? rows : new JobView(rows);
   },

@@ -1,6 +1,6 @@
 /**
  * The keys of a queue. They begin with its name. The first two are the *key form* of a job: the state machine stores a record
- * (`job-table.ts`), and shows it in this form (`job-view.ts`). The others are ordinary rows.
+ * (`job-table.ts`), and shows it in this form (`job-view.ts`). The others are the addresses of *parts* (`queue-parts.ts`).
  *
  * | key | value |
  * |---|---|

@@ -13,7 +13,8 @@ import { jobWithToken, runJobOperation, type JobScope } from "./job-moves.ts";
 import { jobOfOtherForm } from "./reused-ids.ts";
 import type { EntryLayer, OpenLayer } from "../../../state/keys/execute.ts";
 import type { Command } from "../../../state/commands/command.ts";
-import { mayBeOfJob } from "./job-rows.ts";
+import { mayCollide } from "./key-collisions.ts";
+import { QueueParts } from "./queue-parts.ts";
 import type { JobOperation } from "./job-operations.ts";
 
 export interface JobRules {
@@ -25,6 +26,8 @@ export interface JobRules {
   readonly finishesFirst: boolean;
   /** A job is a record. */
   readonly hasRecords: boolean;
+  /** The parts of a queue are hidden rows (`queue-parts.ts`), and collisions with keys are rejected. */
+  readonly hasParts: boolean;
 }
 
 /** The rules for records that a feature has changed. */
@@ -36,31 +39,36 @@ export interface RecordRules {
   readonly debounceUpkeep: () => DebounceUpkeep;
   /** A failed job keeps the list of its outputs, and a retry opens them again. */
   readonly reopensOutputs: boolean;
+  readonly hasParts: boolean;
 }
 
 export const jobRulesOfRecords = (rules: RecordRules): JobRules => ({
-  layerOf: (rows, entry) => new JobKeys(rows, entry, rules),
+  layerOf: (rows, entry) => new JobKeys(rules.hasParts ? new QueueParts(rows) : rows, entry, rules),
   run: (scope, operation) => runJobOperation(scope, operation, rules),
   hasToken: (rows, queue, token) => jobWithToken(rows, queue, token) !== null,
   finishesFirst: true,
   hasRecords: true,
+  hasParts: rules.hasParts,
 });
 
-export const jobRules: JobRules = jobRulesOfRecords({
+export const recordRules: RecordRules = {
   defer,
   isOutdated,
   jobOfOtherForm,
   dropEarlierProgress,
   debounceUpkeep: () => new DebouncedJobs(),
   reopensOutputs: true,
-});
+  hasParts: true,
+};
+
+export const jobRules: JobRules = jobRulesOfRecords(recordRules);
 
 export const jobLayer: OpenLayer = (rows, { command, entry, rules }, unwatched) =>
   mayChangeJobs(command) ? rules.jobs.layerOf(rows, { revision: entry.index, unwatched }) : null;
 
 function mayChangeJobs(command: Command): boolean {
   const plain = command.op === "once" ? command.command : command;
-  return (plain.op !== "put" && plain.op !== "delete") || mayBeOfJob(plain.key);
+  return (plain.op !== "put" && plain.op !== "delete") || mayCollide(plain.key);
 }
 
 declare module "../../../state/keys/newest-rules.ts" {

@@ -13,7 +13,7 @@
  *   2. The *observers* note what follows from it: `job-groups.ts`, `taken-jobs.ts`, `dormant-schedules.ts` and `step-upkeep.ts`.
  *   3. At the end of the entry, they make their own changes, the order is written once, and waiting requests get the `QueueNews`.
  *
- * Results, kept ids, the pages of steps and the settings of a queue are ordinary keys (`job-rows.ts`).
+ * Results, kept ids, the pages of steps and the settings of a queue are its *parts* (`queue-parts.ts`).
  */
 
 import type { Index } from "../../../raft/entry.ts";
@@ -45,6 +45,8 @@ import {
 import { stemStart } from "./reused-ids.ts";
 import { StoredJobs } from "./stored-jobs.ts";
 import type { Jobs } from "./job-access.ts";
+import { migrateParts } from "./part-migration.ts";
+import { QueueParts } from "./queue-parts.ts";
 
 export interface JobObserver {
   /** Call it before the change. */
@@ -152,6 +154,11 @@ export class JobTable extends StoredJobs implements Jobs {
     unwatched.put(migrationRow(keys[at] ?? next), revision);
   }
 
+  migrateParts(partsMax: number = sliceLimits.jobs): void {
+    const { rows, unwatched, revision } = this.#options;
+    if (rows instanceof QueueParts) migrateParts(rows, { unwatched, revision, partsMax });
+  }
+
   /** Returns the bytes that it has read. */
   #migrateKey(key: string): number {
     const { rows, unwatched, revision } = this.#options;
@@ -175,7 +182,10 @@ export class JobTable extends StoredJobs implements Jobs {
   finish(): void {
     const { rows, unwatched, revision } = this.#options;
     this.#jobGroups.finish();
-    if (this.#queues.size > 0 && unwatched.revisions(migrationKey) === null) this.migrate(0);
+    if (this.#queues.size > 0 && unwatched.revisions(migrationKey) === null) {
+      this.migrate(0);
+      this.migrateParts(0);
+    }
     for (const [queue, news] of this.#queues) {
       const order = this.orderOf(queue);
       order.save(unwatched, revision);

@@ -29,6 +29,7 @@ import type { JobOrder, TokenRange } from "./job-order.ts";
 import type { Job } from "./job-record.ts";
 import { queueListPrefix } from "./job-table.ts";
 import { StoredJobs } from "./stored-jobs.ts";
+import { isHidden } from "../../../state/rows/hidden-rows.ts";
 
 export const queueOfPrefix = (prefix: string): string => prefix.slice(0, -"/due/".length);
 
@@ -109,6 +110,7 @@ export class JobView extends RowsLayer {
   }
 
   override scan(range: KeyRange, options: ScanOptions): Iterable<Row> {
+    if (options.onlyKeys === true || isHidden(range.start)) return super.scan(range, options);
     const own = duePrefixOf(range);
     if (own === null && options.withAddresses !== true) return super.scan(range, options);
     const states = this.#statesIn(

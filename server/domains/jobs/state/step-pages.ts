@@ -1,5 +1,5 @@
 /**
- * The records of the steps of a job (`client/wire/step-records.ts`) are lines of JSON in ordinary rows, its *pages*:
+ * The records of the steps of a job (`client/wire/step-records.ts`) are lines of JSON in parts of its queue, its *pages*:
  * `QUEUE/job/ID.steps000`, `001` and so on. With one row, each step would write all earlier records to the history again. With
  * a row for each record, the end of a job would have no useful bound.
  *

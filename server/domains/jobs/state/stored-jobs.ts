@@ -10,7 +10,7 @@ import {
   tokenOfDueKey,
   type TokenParts,
 } from "./job-rows.ts";
-import { prefixRange } from "../../../state/commands/key-range.ts";
+import { prefixRange, type KeyRange } from "../../../state/commands/key-range.ts";
 import { firstKeysIn, ScanEffort, type RowReader } from "../../../state/rows/rows.ts";
 import { isMigrating, jobInKeys } from "./job-migration.ts";
 import { JobOrder, RehearsedOrder, type TokenRange } from "./job-order.ts";
@@ -23,6 +23,7 @@ import {
   type QueuedJob,
 } from "./job-record.ts";
 import { stemStart } from "./reused-ids.ts";
+import { partRangeOf } from "./part-addresses.ts";
 
 export interface JobReader {
   /** `key` is the key of its record, if the caller has it. */
@@ -133,7 +134,10 @@ export class StoredJobs implements JobReader {
 
   /** The table remembers empty ranges, so one scan costs less than a search for each setting. */
   mayHaveSettings(queue: string): boolean {
-    return firstKeysIn(this.#rows, prefixRange(dueKey(queue, "_")), 1).length > 0;
+    const range = prefixRange(dueKey(queue, "_"));
+    const hasRow = (each: KeyRange): boolean => firstKeysIn(this.#rows, each, 1).length > 0;
+    // These rows may lie below the layer of the parts.
+    return hasRow(partRangeOf(range)) || hasRow(range);
   }
 
   nextOrdinal({ queue, lane, dueMs, id }: Omit<QueuedJob, "ordinal">): number {

@@ -1,7 +1,7 @@
 /** What jobs add to whole transactions: a restart makes a stream the output of a job, and a move of keys may be the failure of a job. */
 
 import { rejected, type Failed } from "../../../state/commands/failed.ts";
-import type { Right, TransactionRule } from "../../../state/keys/log-operation.ts";
+import type { KeyGuard, Right, TransactionRule } from "../../../state/keys/log-operation.ts";
 import type { Rules } from "../../../state/keys/newest-rules.ts";
 import type { TransactionRun } from "../../../state/keys/transaction-run.ts";
 import type { Rows } from "../../../state/rows/rows.ts";
@@ -9,6 +9,9 @@ import { isRestart } from "../../streams/state/stream.ts";
 import { countEnd, queueOfFailure } from "./job-ends.ts";
 import { jobOfCondition, restartOutput, type TokenOfQueue } from "./job-outputs.ts";
 import { duePrefix, jobValueKey } from "./job-rows.ts";
+import { collisionOf, mayCollide } from "./key-collisions.ts";
+import { firstQueueIn, runRangeDeletion } from "./range-deletion.ts";
+import { StoredJobs } from "./stored-jobs.ts";
 
 export const rightsOnJobs = ({ queue }: { readonly queue: string }): Right[] => [
   { action: "write", prefix: duePrefix(queue) },
@@ -29,6 +32,8 @@ export const jobTransactionRule: TransactionRule = {
       ? conditions.flatMap((condition) => jobOfCondition(condition) ?? []).flatMap(rightsOnJobs)
       : [],
   runInstead(operation, run) {
+    if (operation.op === "deleteRange" && run.rules.jobs.hasParts)
+      return runRangeDeletion(operation, run);
     if (!isRestart(operation)) return null;
     const { rows, revision, rules } = run;
     const named = operation.owner === null ? addedJob(run) : heldJob(run);
@@ -38,6 +43,13 @@ export const jobTransactionRule: TransactionRule = {
     const queue = queueOfFailure(operations);
     if (queue !== null) countEnd(rows, queue, "failed");
   },
+};
+
+export const jobKeyGuard: KeyGuard = {
+  covers: mayCollide,
+  rejectionOf: (operation, write) =>
+    write.rules.jobs.hasParts ? collisionOf(operation, write) : null,
+  hasAddressesIn: (rows, range) => firstQueueIn(rows, new StoredJobs(rows), range) !== null,
 };
 
 /** The job that the operation before the present one has added. */

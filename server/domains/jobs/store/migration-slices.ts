@@ -1,11 +1,12 @@
-/** The slices that the leader proposes to turn jobs that are stored as keys into records (`../state/job-migration.ts`). */
+/** The slices that the leader proposes to turn jobs that are stored as keys into records, and to hide the parts of queues. */
 
 import type { SliceKind } from "../../../replica/loop/slices.ts";
 import { encodeCommand } from "../../../state/commands/command-codec.ts";
 import { machineNumbers } from "../../../state/commands/command-header.ts";
 import { transactionOf } from "../../../state/commands/transaction.ts";
-import { hasBaseline } from "../../../state/features/known-features.ts";
+import { hasBaseline, isActive } from "../../../state/features/known-features.ts";
 import { isSliceDue } from "../state/job-migration.ts";
+import { isPartSliceDue } from "../state/part-migration.ts";
 
 export const migrationSlices: SliceKind = {
   machineNumber: machineNumbers.keys,
@@ -19,5 +20,20 @@ export const migrationSlices: SliceKind = {
   work: {
     condition: "converts_jobs",
     note: "the keys are searched once for jobs in an earlier format, to convert them",
+  },
+};
+
+export const partSlices: SliceKind = {
+  machineNumber: machineNumbers.keys,
+  command: () => encodeCommand(transactionOf([], { op: "migrateParts" })),
+  isAllowed: (configuration) => isActive(configuration, "queue-parts"),
+  isDue: isPartSliceDue,
+  lines: {
+    begun: "searching the keys once for steps, results and settings of queues, to move them",
+    done: "the data of all queues is apart from the keys",
+  },
+  work: {
+    condition: "moves_queue_parts",
+    note: "the keys are searched once for steps, results and settings of queues, to move them",
   },
 };

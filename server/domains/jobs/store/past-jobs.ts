@@ -1,12 +1,14 @@
-/** Shows jobs in a listing at a revision, which is how an export reads its later pages (`../state/job-history.ts`). */
+/** Shows parts at a revision, and jobs in a listing at a revision, which is how an export reads its later pages (`../state/job-history.ts`). */
 
 import { PastUnknown, type PastView } from "../../../replica/requests/past-reads.ts";
 import { badRequest, shownValue, type Failure } from "../../../store/failure.ts";
 import { areJobsKnownAt } from "../state/job-history.ts";
 import { JobListing } from "../state/job-listing.ts";
 import { listsJobs } from "../state/job-reads.ts";
+import { PartReader } from "../state/queue-parts.ts";
 
-export const pastJobs: PastView = (past, query, { newest, revision }) => {
+export const pastJobs: PastView = (stored, query, { newest, revision }) => {
+  const past = new PartReader(stored);
   if (!listsJobs(query)) return past;
   return new JobListing(past, (queue) => {
     if (!areJobsKnownAt(newest, queue, revision))

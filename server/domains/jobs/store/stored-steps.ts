@@ -54,7 +54,7 @@ export const stepRecord = namedObject("StepRecord", {
   order: v.optional(v.picklist(stepOrders)),
 });
 
-/** A page is an ordinary key, so a program may have written anything there. */
+/** A program may have written anything to the address of a page. */
 const isRecord = (record: StepRecord | null): record is StepRecord => v.is(stepRecord, record);
 
 export const recordsIn = (lines: readonly Uint8Array[]): StepRecord[] =>

@@ -78,6 +78,7 @@ export const jobRulesOf = (rules: KeyedRules): JobRules => ({
     rows.revisions(dueKey(queue, tokenAfterRelease(rows, queue, token))) !== null,
   finishesFirst: rules.finishesFirst,
   hasRecords: false,
+  hasParts: false,
   run(scope, operation) {
     const { rows, revision } = scope;
     const { op } = operation;

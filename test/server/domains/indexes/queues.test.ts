@@ -31,7 +31,7 @@ testScene("jobs, results, limits and schedules are in no strict index", async (s
   await useQueue(scene, "before");
   await createIndexes(scene);
   await useQueue(scene, "after");
-  assert.ok(scene.store.rows.has("after/job/a.result"));
+  assert.ok(scene.keys.has("after/job/a.result"));
   const indexes = (await scene.ok("GET", "/v1/indexes"))["indexes"] as IndexStatus[];
   assert.equal(new Set(indexes.map(({ state }) => state)), new Set(["ready"]));
   const { rows } = await scene.ok(

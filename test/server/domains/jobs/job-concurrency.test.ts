@@ -85,7 +85,7 @@ test("a job that ends while the queue has no limit holds no place afterwards", a
   await next(scene, { finish, take: 0 });
   await scene.ok("PUT", "q/concurrency", { max: 1 });
   assert.is((await scene.drain("q")).length, 5);
-  assert.equal([...scene.store.rows.keys()], ["q/due/_concurrency"]);
+  assert.equal([...scene.store.rows.keys()], ["\0part/q/due/_concurrency"]);
 });
 
 test("a suspect that is given back holds no place, even if its time is changed", async () => {

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { JobScene, testScene, type JobJson } from "./job-scene.ts";
+import { JobScene, testScene, type JobJson, upgraded } from "./job-scene.ts";
 
 const pathOf = (job: JobJson | null, queue = "q"): string => `${queue}/${String(job?.["token"])}`;
 const pick = (json: JobJson | null, ...names: string[]) => names.map((name) => json?.[name]);
@@ -261,10 +261,11 @@ test("a wrong option is rejected by name", async () => {
 });
 
 test("a value without a state is no job, even if the queue of failed jobs has the id", async () => {
-  const scene = new JobScene();
-  await isAdded(scene, "a");
-  await failOne(scene);
-  await scene.ok("POST", "/v1/txn", { then: [{ op: "put", key: "q/job/a", value: "stray" }] });
+  const scene = await upgraded(async (held) => {
+    await isAdded(held, "a");
+    await failOne(held);
+    await held.ok("POST", "/v1/txn", { then: [{ op: "put", key: "q/job/a", value: "stray" }] });
+  });
   scene.limitReads(100);
   assert.is(await scene.job("q", "a"), null);
 });

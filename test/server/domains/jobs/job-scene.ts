@@ -9,6 +9,7 @@ import { inKeyForm, isOfRecords } from "./state/key-form.ts";
 import { TestStore, type TestStoreOptions } from "../../test-store.ts";
 import { appOf } from "../../raw-http.ts";
 import { TestTime } from "../../../test-time.ts";
+import { partPrefix } from "../../../../server/domains/jobs/state/part-addresses.ts";
 
 export type JobJson = Record<string, unknown>;
 
@@ -50,7 +51,8 @@ export class JobScene {
   /** Leaves the jobs as they were stored before they had an index. No slice of the migration follows. */
   dropIndex(): void {
     const { store, keys } = this;
-    const hidden = () => [...store.rows.keys()].filter(isOfRecords);
+    const hidden = () =>
+      [...store.rows.keys()].filter((key) => isOfRecords(key) || key.startsWith(partPrefix));
     for (const key of [...hidden(), migrationKey]) store.dropRow(key);
     for (const row of keys.values()) if (!store.rows.has(row.key)) store.plantRow(row);
     assert.equal(hidden(), []);

@@ -173,7 +173,7 @@ test("a copy of a parent in another queue cancels no child of the original", asy
   const { scene } = await parentScene();
   await scene.add("copy", "v", { id: "j" });
   const token = (await scene.take("copy"))?.["token"];
-  const value = new TextDecoder().decode(scene.store.rows.get("q/job/j.steps000")?.value);
+  const value = new TextDecoder().decode(scene.keys.get("q/job/j.steps000")?.value);
   const step = { op: "putStep", queue: "copy", token, kind: "step", name: "a" };
   await scene.ok("POST", "/v1/txn", { then: [step] });
   await scene.ok("POST", "/v1/txn", { then: [{ op: "put", key: "copy/job/j.steps000", value }] });

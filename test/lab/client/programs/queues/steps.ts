@@ -56,7 +56,7 @@ class Orders {
     };
     const adding = Promise.all(["a", "b", "c"].map((id) => this.#keepAdding(scene.connect(), id)));
     await Promise.all([adding.then(() => (this.#isAdding = false)), this.#work(false), frail()]);
-    const left = scene.history.rowsAt(scene.revision, (key) => pageOfKey(key) !== null);
+    const left = scene.jobHistory.rowsAt(scene.revision, (key) => pageOfKey(key) !== null);
     claim(left.length === 0, () => `${left[0]?.key} has outlived its job`);
   }
 

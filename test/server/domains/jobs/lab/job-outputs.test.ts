@@ -7,6 +7,7 @@ import type { Lab } from "../../../../../lab/simulate.ts";
 import { hasState, startWorker, story, until } from "./job-scene.ts";
 import { elsewhere, refusal, rejection, relayedClient } from "../../../../lab/relayed-client.ts";
 import { follower, stored } from "../../streams/lab/stream-scene.ts";
+import { addressesBelow } from "./left-of-queue.ts";
 
 /** Adds the job `j` with its empty output, and follows that. */
 async function begin({ kv }: Lab, retry: string[] = ["1s"]) {
@@ -356,7 +357,7 @@ story("the deletion of a queue removes its progress, and no other key", async (l
   await worker.stop();
   assert.is(await jobs.progress("j"), 1);
   await jobs.delete();
-  assert.equal(await lab.kv.keys({ prefix: "q/" }).toArray(), ["q/progress/mine"]);
+  assert.equal(await addressesBelow(lab.kv, "q/"), ["q/progress/mine"]);
 });
 
 test.run();

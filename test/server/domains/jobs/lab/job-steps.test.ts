@@ -13,6 +13,7 @@ import { simulate, type Lab } from "../../../../../lab/simulate.ts";
 import { LineExecutor } from "../../../../../repl/line-executor.ts";
 import { hasState, startWorker, story, taken, until } from "./job-scene.ts";
 import { refusal, rejection, relayedClient } from "../../../../lab/relayed-client.ts";
+import { addressesBelow } from "./left-of-queue.ts";
 
 const kept = { id: "j", keepResult: "400d" };
 const never = () => new Promise<never>(() => {});
@@ -20,7 +21,7 @@ const lookUp = () => new Promise((resolve) => void setTimeout(resolve, 10));
 const count = (key: string) => ({ op: "incr", key }) as const;
 const textOf = async (lab: Lab, key: string) => (await lab.kv.get(key))?.text();
 const pagesIn = async (lab: Lab) =>
-  (await Array.fromAsync(lab.kv.keys({}))).filter((key) => key.includes(".steps"));
+  (await addressesBelow(lab.kv, "")).filter((key) => key.includes(".steps"));
 const waits = (lab: Lab, name: string, id = "j") =>
   until(lab, async () => (await lab.kv.jobs("q").get(id))?.waitsFor?.includes(name));
 

@@ -242,8 +242,13 @@ export class DrawnCommands {
       () => transactionWith(exists, ...deletions),
       () => transactionWith([], put(concurrencyKey(queue), Buffer.from('{"max":3}'))),
       () => transactionWith([], { op: "delete", key: concurrencyKey(queue) }),
-      () => transactionWith([], { op: "deleteRange", range, limit: null }),
-      () => transactionWith([], { op: "deleteRange", range, limit: null }, unplaced),
+      () => transactionWith([], { op: "deleteRange", range, limit: null, addresses: "delete" }),
+      () =>
+        transactionWith(
+          [],
+          { op: "deleteRange", range, limit: null, addresses: "delete" },
+          unplaced,
+        ),
     ])();
   }
 }

@@ -28,6 +28,7 @@ import { keyedFeatures } from "../../../state/earlier-features.ts";
 import { inKeyForm } from "./key-form.ts";
 import { checkRecords } from "./record-checks.ts";
 import { DebounceOrder, RecordRules, recordsIn } from "./record-rules.ts";
+import { partMigrationKey } from "../../../../../server/domains/jobs/state/part-migration.ts";
 
 /** Keeps the bytes of each put, as a replica does until its next flush. So the caches of records and orders know them. */
 class UnflushedRows extends MapRows {
@@ -207,13 +208,21 @@ class Comparison {
   #checkEnd(): void {
     for (const machine of [this.#records, this.#migrating]) {
       const clear = (prefix: string) => {
-        const deletion = { op: "deleteRange", range: prefixRange(prefix), limit: null } as const;
+        const deletion = {
+          op: "deleteRange",
+          range: prefixRange(prefix),
+          limit: null,
+          addresses: "delete",
+        } as const;
         machine.run(transactionOf([], deletion), ++this.#revision, this.#timeMs);
       };
       for (const [key, text] of Object.entries(plainKeys))
         assert.equal(Buffer.from(machine.stored.get(key)?.value ?? []).toString(), text);
       for (const key of [...queues, ...Object.keys(plainKeys)]) clear(`${key.split("/")[0]}/`);
-      assert.deepEqual([...machine.stored.keys()], ["\0job-migration"]);
+      assert.deepEqual(
+        [...machine.stored.keys()].filter((key) => key !== partMigrationKey),
+        ["\0job-migration"],
+      );
     }
   }
 }

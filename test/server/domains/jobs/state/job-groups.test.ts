@@ -162,6 +162,7 @@ class Story {
       const limit = 1 + random.below(5);
       queue.do({
         op: "deleteRange",
+        addresses: "delete",
         range: { ...prefixRange("q/due/"), start: any.row.key },
         limit,
       });

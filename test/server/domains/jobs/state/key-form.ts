@@ -14,8 +14,17 @@ import {
 } from "../../../../../server/domains/jobs/state/job-record.ts";
 import { queueListPrefix } from "../../../../../server/domains/jobs/state/job-table.ts";
 import { stateRowOf } from "../../../../../server/domains/jobs/state/job-view.ts";
+import { partMigrationKey } from "../../../../../server/domains/jobs/state/part-migration.ts";
+import { atAddress } from "../../../../../server/state/rows/addressed-rows.ts";
 
-const prefixes = [recordPrefix, largeValuePrefix, orderPrefix, queueListPrefix, migrationKey];
+const prefixes = [
+  recordPrefix,
+  largeValuePrefix,
+  orderPrefix,
+  queueListPrefix,
+  migrationKey,
+  partMigrationKey,
+];
 
 /** Whether the row is a record, a hint, or another row that only they need. */
 export const isOfRecords = (key: string): boolean => prefixes.some((each) => key.startsWith(each));
@@ -39,12 +48,12 @@ export function keysOfJob(
   ];
 }
 
-/** The rows as they would be if all jobs were keys without hints. */
+/** The rows as they would be if all jobs were keys without hints, and all parts were keys. */
 export function inKeyForm(rows: ReadonlyMap<string, Row>): Map<string, Row> {
   const shown = [...rows.values()].flatMap((row) => {
     const job = jobInRow(row);
     if (job !== null) return keysOfJob(job, (key) => rows.get(key));
-    return isOfRecords(row.key) ? [] : [row];
+    return isOfRecords(row.key) ? [] : [atAddress(row)];
   });
   return new Map(shown.map((row) => [row.key, row]));
 }

@@ -233,7 +233,12 @@ test("reads and deletions of the key form read only fetched pages", () => {
       assert.match(JSON.stringify(store.lookup(query)), found),
     );
   }
-  const deletion = { op: "deleteRange", range: prefixRange("q/"), limit: 70 } as const;
+  const deletion = {
+    op: "deleteRange",
+    range: prefixRange("q/"),
+    limit: 70,
+    addresses: "delete",
+  } as const;
   assert.equal(applyCold(queue, deletion), [{ op: "deleteRange", deleted: 70 }]);
   applyCold(queue, { op: "delete", key: dueKey("q", token) });
   assert.throws(() => withOnly(queue, [], (scene) => run(scene, [exchange(1)])));

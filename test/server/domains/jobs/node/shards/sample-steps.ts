@@ -3,6 +3,7 @@
 import * as assert from "uvu/assert";
 import type { Client } from "../../../../../../client/client.ts";
 import { must } from "../../../../../../server/base/assert.ts";
+import { addressesBelow } from "../../lab/left-of-queue.ts";
 
 type QueueNames = readonly [parents: string, children: string];
 
@@ -57,7 +58,7 @@ export async function fillSteps(source: Client, names = usualNames) {
     });
     const ends = ["a", "b"].map((value) => ({ status: "fulfilled", value }));
     assert.equal(result, ["source", ends, { value: 7 }]);
-    const keys = await Array.fromAsync(kv.keys({ prefix: `${copied[0]}/job/` }));
+    const keys = await addressesBelow(kv, `${copied[0]}/job/`);
     assert.equal(
       keys.filter((key) => key.includes(".steps")),
       [],

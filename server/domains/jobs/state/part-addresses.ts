@@ -1,0 +1,140 @@
+/**
+ * Tells the *parts* of a queue from the keys of users (`queue-parts.ts`). A program may have a key such as `builds/job/7.result`,
+ * so the name and the content together make a part:
+ *
+ * | address | is a part if it has |
+ * |---|---|
+ * | `QUEUE/job/ID.done`, `.parent` | a deadline and the state of a job |
+ * | `QUEUE/job/ID.result` | a `.parent`, or a deadline and a `.done` that keeps a result |
+ * | `QUEUE/job/ID.steps000` | a record of a step as its first line |
+ * | `QUEUE/due/_NAME` | the content of that setting |
+ * | `QUEUE/progress/ID`, `QUEUE/imported/ID` | the content type of progress, or of a receipt |
+ *
+ * A key with a lease is no part. These tests decide what an entry does, so they must not change.
+ */
+
+import { Buffer } from "node:buffer";
+import { progressType } from "../../../../client/wire/job-progress.ts";
+import { decodeJson } from "../../../base/json.ts";
+import { afterKey, type KeyRange } from "../../../state/commands/key-range.ts";
+import { keyBytesMax } from "../../../state/commands/row.ts";
+import { isHidden } from "../../../state/rows/hidden-rows.ts";
+import type { NewRow, RowReader } from "../../../state/rows/rows.ts";
+import { concurrencyIn, isTakes, limitIn } from "./job-gate.ts";
+import { isJobState } from "./job-migration.ts";
+import { receiptType } from "./job-rows.ts";
+import { jobStateIn } from "./job-state.ts";
+import { linesIn, recordIn } from "./step-pages.ts";
+
+export const partPrefix = "\0part/";
+
+export const partKeyOf = (address: string): string => partPrefix + address;
+
+export const partRangeOf = ({ start, end }: KeyRange): KeyRange => ({
+  start: partKeyOf(start),
+  end: partKeyOf(end),
+});
+
+/** By the name after `QUEUE/due/_`: whether a row has the content of that setting. */
+const settingForms: Readonly<Record<string, (row: NewRow) => boolean>> = {
+  paused: ({ value }) => value.length === 0,
+  limit: (row) => limitIn(row) !== null,
+  concurrency: (row) => concurrencyIn(row) !== null,
+  ended: ({ value }) => value[0] === "{".charCodeAt(0) && decodeJson(value) !== null,
+  used({ value }) {
+    const json = decodeJson(value);
+    return Array.isArray(json) && json.every(isTakes);
+  },
+};
+
+const ofJobForm = /.\/job\/([\w-]{1,64})\.(done|result|parent|steps\d{3})$/s;
+/** No program chooses such a name, so the settings of a job group need no test of their content. */
+const ofGroups = String.raw`group\.all|(?:group|takes)\.[\da-f]{32}|progress\.[\da-f]{32}\.[\w-]{1,64}`;
+const settingNames = Object.keys(settingForms).join("|");
+const settingForm = new RegExp(`./due/_(?:(${settingNames})|${ofGroups})$`, "s");
+const [progressFolder, receiptFolder] = ["/progress/", "/imported/"];
+
+const hasTypedName = (key: string): boolean =>
+  key.includes(progressFolder, 1) || key.includes(receiptFolder, 1);
+
+/** An `expire` must be able to name the hidden row. No queue has such a long name. */
+const addressBytesMax = keyBytesMax - partPrefix.length;
+
+const fits = (key: string): boolean =>
+  3 * key.length <= addressBytesMax || Buffer.byteLength(key) <= addressBytesMax;
+
+/** Whether a part may have this key. Every put and get calls it. */
+export const isAddress = (key: string): boolean =>
+  !isHidden(key) &&
+  ((key.includes("/job/") && ofJobForm.test(key)) ||
+    (key.includes("/due/_") && settingForm.test(key)) ||
+    hasTypedName(key)) &&
+  fits(key);
+
+export interface KeyOfJob {
+  readonly queue: string;
+  readonly id: string;
+  /** The text after the dot. */
+  readonly suffix: string;
+}
+
+/** Null unless the key is the address of a kept id, a result, a debt or a page. */
+export function jobOfAddress(key: string): KeyOfJob | null {
+  const found = ofJobForm.exec(key);
+  const [, id = "", suffix = ""] = found ?? [];
+  return found && { queue: key.slice(0, found.index + 1), id, suffix };
+}
+
+/** The name of a queue may contain the folder of a typed part, so the result is only a guess for those. */
+export function queueOfAddress(address: string): string {
+  const found = ofJobForm.exec(address) ?? settingForm.exec(address);
+  if (found !== null) return address.slice(0, found.index + 1);
+  const folder = address.includes(progressFolder, 1) ? progressFolder : receiptFolder;
+  return address.slice(0, address.lastIndexOf(folder));
+}
+
+/** `rows` must show parts at their addresses. */
+export function isPart(rows: RowReader, row: NewRow): boolean {
+  const { key, value, contentType, expiresMs, lease } = row;
+  if (lease !== undefined || !isAddress(key)) return false;
+  if (contentType === progressType && key.includes(progressFolder, 1)) return true;
+  if (contentType === receiptType && key.includes(receiptFolder, 1)) return true;
+  const suffix = ofJobForm.exec(key)?.[2];
+  if (suffix === undefined) {
+    const setting = settingForm.exec(key);
+    return setting !== null && (settingForms[setting[1] ?? ""]?.(row) ?? true);
+  }
+  if (suffix === "result") return isResult(rows, row);
+  if (suffix === "done" || suffix === "parent") return expiresMs !== undefined && isJobState(value);
+  const [line] = linesIn(value);
+  return line !== undefined && recordIn(line) !== null;
+}
+
+function isResult(rows: RowReader, { key, expiresMs }: NewRow): boolean {
+  const beside = (suffix: string) => partAt(rows, key.slice(0, -"result".length) + suffix);
+  const done = expiresMs === undefined ? null : beside("done");
+  return Boolean(done && jobStateIn(done.value).keepResultMs) || beside("parent") !== null;
+}
+
+/** Null if the address has nothing, or a key of a user. */
+export function partAt(rows: RowReader, address: string): NewRow | null {
+  const row = rows.get(address);
+  return row !== null && isPart(rows, row) ? row : null;
+}
+
+const folderForm =
+  /.\/(?:progress\/.*|(?:due\/|imported\/|job\/(?:[\w-]{1,64}\.|u[\w-]{25}-))[^/]*)$/s;
+
+/**
+ * Whether the range shows parts: it is one address, or lies within `QUEUE/due/`, `QUEUE/progress/`, `QUEUE/imported/` or the rows
+ * of one job. `QUEUE/` and `QUEUE/job/` show none.
+ */
+export function namesParts({ start, end }: KeyRange): boolean {
+  if (isHidden(start)) return false;
+  let length = 0;
+  while (length < start.length && start[length] === end[length]) length++;
+  // The end of a prefix differs from it in the last character.
+  if (end.length === length + 1 && end.charCodeAt(length) === start.charCodeAt(length) + 1)
+    length++;
+  return folderForm.test(start.slice(0, length)) || (end === afterKey(start) && isAddress(start));
+}
