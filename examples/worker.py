@@ -102,7 +102,7 @@ class Client:
     def work(self, queue: str, handler: Callable[[Job], object], *, ttl: float = 30, stop: Event | None = None) -> None:
         """Runs one job at a time until `stop` is set, and outlasts outages. If the handler raises, its job is given back.
 
-        The handler's result is stored as JSON if the job was added with `keepResult`.
+        The handler's result is stored as JSON if the job was added with `keep`.
         """
         path = f"/v1/jobs/{quote(queue, safe='')}"
         while not (stop and stop.is_set()):

@@ -24,7 +24,7 @@ import { checkWriterOfTransaction } from "./step-attempts.ts";
 import type { TokenCall } from "./job-token.ts";
 
 export interface FinishOptions<R = unknown> {
-  /** The result of the job. It is ignored unless the job was added with `keepResult`. */
+  /** The result of the job. It is ignored unless the job was added with `keep`. */
   readonly result?: R;
 }
 

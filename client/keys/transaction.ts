@@ -110,8 +110,26 @@ export interface StreamOperation {
   readonly expiresAt?: ExpiryDate;
 }
 
-/** An operation on keys or on a stream, or a new job. */
-export type AnyOperation<V = Value> = Operation<V> | JobOperation | StreamOperation;
+/** An operation on a job that exists. `signalling` and `cancelling` of its queue make them. */
+export type OperationOnJob = { readonly queue: string; readonly id: string } & (
+  | {
+      readonly op: "signalJob";
+      readonly name: string;
+      /** As JSON. */
+      readonly value?: string | undefined;
+    }
+  | { readonly op: "cancelJob"; readonly children?: boolean | undefined }
+);
+
+/** An operation on keys, on a stream or on a job. */
+export type AnyOperation<V = Value> =
+  | Operation<V>
+  | JobOperation
+  | OperationOnJob
+  | StreamOperation;
+
+const isOnQueue = (operation: AnyOperation<unknown>): operation is JobOperation | OperationOnJob =>
+  operation.op === "addJob" || operation.op === "signalJob" || operation.op === "cancelJob";
 
 const isOnStream = (operation: AnyOperation<unknown>): operation is StreamOperation =>
   typeof operation.op === "string" && operation.op.endsWith("Stream");
@@ -133,7 +151,7 @@ export type OperationResult<E = Entry> =
 interface JobResult {
   readonly op: "addJob";
   readonly revision: number;
-  /** The id of the job. Set if the operation has `id`, `at`, `keepId`, `keepResult`, `group`, or a `priority` other than 0. */
+  /** The id of the job. Set if the operation has `id`, `at`, `keepId`, `keep`, `group`, or a `priority` other than 0. */
   readonly id?: string;
   /** Set together with `id`. False if the id was taken: the transaction has then skipped this job. */
   readonly added?: boolean;
@@ -146,7 +164,12 @@ interface StreamResult {
   readonly created: boolean;
 }
 
-export type AnyResult<E = Entry> = OperationResult<E> | JobResult | StreamResult;
+type ResultOnJob =
+  /** `first` is false if the job has an earlier signal of the name that it has not rejected. */
+  | { readonly op: "signalJob"; readonly first: boolean }
+  | { readonly op: "cancelJob"; readonly cancelled: boolean };
+
+export type AnyResult<E = Entry> = OperationResult<E> | JobResult | ResultOnJob | StreamResult;
 
 export type Names = readonly AnyOperation["op"][];
 type KeyNames = readonly Operation["op"][];
@@ -155,6 +178,7 @@ type KeyNames = readonly Operation["op"][];
 type ResultsOf<N extends Names, E> = readonly (
   | OperationResult<E>
   | (N extends KeyNames ? never : JobResult)
+  | (Extract<N[number], ResultOnJob["op"]> extends never ? never : ResultOnJob)
   | (Extract<N[number], StreamResult["op"]> extends never ? never : StreamResult)
 )[] & {
   readonly [At in Exclude<keyof N, keyof Names>]: AnyResult<E> & { readonly op: N[At] };
@@ -398,7 +422,7 @@ export class Transaction<
     // A view changes only the key of a touch, in any of its forms.
     const operation = given as AnyOperation<V>;
     const placed =
-      operation.op === "addJob" || isOnStream(operation)
+      isOnQueue(operation) || isOnStream(operation)
         ? withJson(operation)
         : this.#view.operation(operation);
     return { operation: copyOf(placed), entry: this.#view.entry };
@@ -537,6 +561,10 @@ function resultOf(op: AnyOperation["op"], json: unknown): AnyResult {
       const identity = typeof id === "string" && { id, added: added === true };
       return { op, revision: Number(fields["revision"]), ...identity };
     }
+    case "signalJob":
+      return { op, first: fields["first"] === true };
+    case "cancelJob":
+      return { op, cancelled: fields["cancelled"] === true };
     case "get":
     case "touch":
       return { op, entry: isJsonRow(json) ? entryOfJson(json) : undefined };

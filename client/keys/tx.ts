@@ -1,7 +1,7 @@
 /** The argument of a transaction's function. It reads through `tx-reads.ts`, and collects the writes for the commit. */
 
 import type { OutputOptions } from "../requests/new-job.ts";
-import type { AddOptions, GroupOptions } from "../wire/job-options.ts";
+import type { AddOptions, GroupOptions, JobId } from "../wire/job-options.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { bytesOf } from "../values/bytes.ts";
 import type { ExpiryDate } from "../values/date.ts";
@@ -55,6 +55,12 @@ export interface QueueInTx<Value> {
     value: Value,
     options?: AddOptions & GroupOptions & OutputOptions,
   ): PreparableCommit<unknown>;
+}
+
+/** A queue from `kv.jobs`, with values of any type. */
+export interface JobsInTx {
+  signalling(id: JobId, name: string, value?: unknown): PreparableCommit<unknown>;
+  cancelling(id: JobId, options?: { readonly children?: boolean }): PreparableCommit<unknown>;
 }
 
 /** A stream from `kv.stream`. */
@@ -187,6 +193,30 @@ export class Tx {
       if (typeof (queue as Partial<typeof queue> | null)?.adding !== "function")
         throw wrongUse("`add` takes a queue, as in `tx.add(kv.jobs(name), value)`", "queue");
       txn.and(queue.adding(value, options) as Transaction);
+    });
+  }
+
+  /**
+   * Sends a job a signal, as `signal` of its queue does. The whole transaction rejects with `not_found` unless the job waits, runs
+   * or has failed, and with `conflict` if its wait has timed out.
+   */
+  signal(queue: JobsInTx, id: JobId, name: string, value?: unknown): void {
+    this.#run.adding((txn) => {
+      if (typeof (queue as Partial<typeof queue> | null)?.signalling !== "function")
+        throw wrongUse("`signal` takes a queue, as in `tx.signal(orders, id, name)`", "queue");
+      txn.and(queue.signalling(id, name, value) as Transaction);
+    });
+  }
+
+  /**
+   * Cancels a job that waits, runs or has failed, and frees its id. A missing job is no error. The nodes cancel its descendants
+   * after the commit, unless `children` is false.
+   */
+  cancel(queue: JobsInTx, id: JobId, options?: { readonly children?: boolean }): void {
+    this.#run.adding((txn) => {
+      if (typeof (queue as Partial<typeof queue> | null)?.cancelling !== "function")
+        throw wrongUse("`cancel` takes a queue, as in `tx.cancel(orders, id)`", "queue");
+      txn.and(queue.cancelling(id, options) as Transaction);
     });
   }
 

@@ -4,6 +4,7 @@ import type { Value } from "../values/bytes.ts";
 import { badArgument } from "../values/error.ts";
 import { millisecondsOf, type Duration } from "../values/time.ts";
 import {
+  bothNamesText,
   jobOptionsInOrder,
   type AnyJobOptions,
   type JobId,
@@ -89,6 +90,11 @@ export function newJobJson(value: Value, options: AnyJobOptions): NewJobJson {
     // Programs without types pass null for an option that they do not set.
     if (given !== undefined)
       json[option.name] = given === null ? undefined : optionJson(option, given);
+    // Nodes of 2.0.0 know only the name that they hold.
+    if (option.standsFor === undefined || json[option.name] === undefined) continue;
+    if (json[option.standsFor] !== undefined)
+      throw badArgument(bothNamesText(option), option.name, { outcome: "not_applied" });
+    [json[option.standsFor], json[option.name]] = [json[option.name], undefined];
   }
   return json as NewJobJson;
 }

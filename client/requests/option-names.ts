@@ -33,7 +33,7 @@ const without = <Name extends string>(names: readonly Name[], others: readonly s
 
 /** Errors list the options of a job in this order. */
 const jobOptions = jobOptionsInOrder(
-  ...(["delay", "retry", "keysIfFailed", "contentType", "priority", "keepResult"] as const),
+  ...(["delay", "retry", "keysIfFailed", "contentType", "priority", "keep"] as const),
   ...(["id", "at", "keepId"] as const),
 );
 
@@ -159,6 +159,8 @@ export const checkedMethods = {
   ]),
   "cluster.compact": writes(call),
   "jobs.add": writes([...without(jobNames(), jobGroupNames), "output", ...jobGroupNames, ...call]),
+  "jobs.with": writes(jobNames(({ name }) => name !== "id")),
+  "tx.cancel": writes(["children"]),
   "jobs.take": writes(waiting),
   "jobs.cancel": writes([...call, "running", "finished", "children"]),
   "jobs.retryFailed": guarded(writes([...call, "id"]), { id: [] }),

@@ -2,6 +2,7 @@
  * The options of a new job: their types for programs, and one table. These parts follow from the table:
  *
  *   - the names that `add`, `children` and `schedule` accept (`requests/option-names.ts`), and their JSON (`requests/new-job.ts`)
+ *   - the defaults of a queue (`jobs/job-defaults.ts`)
  *   - the checks of `self.addJob` in the method of an object (`objects/job-options.ts`)
  *   - the fields of the routes and of `addJob` in a transaction, and the flags (`server/domains/jobs/store/job-fields.ts`)
  *   - the first state of a job (`server/domains/jobs/store/new-jobs.ts`)
@@ -36,7 +37,9 @@ export interface AddOptions {
   readonly at?: Date | number;
   /** How long the id stays taken after the job has finished. Default: 1d if `id` is given. 0 frees the id at once. */
   readonly keepId?: Duration;
-  /** How long the nodes keep the result after the job has finished. Default: they keep no result. */
+  /** How long the nodes keep the result, the id and the record after the job has finished. Default: they keep no result. */
+  readonly keep?: Duration;
+  /** Another name of `keep`. Give only one of the two. */
   readonly keepResult?: Duration;
 }
 
@@ -78,6 +81,8 @@ type Row = Form & {
   readonly isStored?: true;
   /** A schedule takes the option, and passes it to its jobs. */
   readonly isOfSchedules?: true;
+  /** The option is another name of that one, which the nodes hold. A call may give only one of the two. */
+  readonly standsFor?: JobOptionName;
   /** `job.children` rejects the option. */
   readonly isNotOfChildren?: true;
 };
@@ -135,8 +140,8 @@ export const jobOptionTable = {
     kind: "duration",
     isStored: true,
     isOfSchedules: true,
-    description: "The result of the job is kept for this time.",
-    help: "keep the result for this time",
+    description: "Another name of `keep`.",
+    help: "another name of --keep",
   },
   idUntil: {
     kind: "choice",
@@ -164,6 +169,13 @@ export const jobOptionTable = {
       "The job starts only while fewer earlier jobs of its group are unfinished. With 1, they run one after the other.",
     help: "start the job only while fewer than N earlier jobs of its group are unfinished",
   },
+  keep: {
+    kind: "duration",
+    standsFor: "keepResult",
+    isOfSchedules: true,
+    description: "The result, the id and the record of the finished job are kept for this time.",
+    help: "keep the result, the id and the record for this time",
+  },
 } as const satisfies Record<JobOptionName, Row>;
 
 export type JobOptionTable = typeof jobOptionTable;
@@ -172,6 +184,10 @@ export type JobOptionTable = typeof jobOptionTable;
 export type JobOptionWith<Part extends Partial<Row>> = {
   [Name in JobOptionName]: JobOptionTable[Name] extends Part ? Name : never;
 }[JobOptionName];
+
+/** The detail of the error if a call gives both names of an option. `prefix` leads to them within a body. */
+export const bothNamesText = ({ name, standsFor }: JobOption, prefix = ""): string =>
+  `\`${prefix}${name}\` and \`${prefix}${standsFor}\` are the same option; give only \`${prefix}${name}\``;
 
 export type JobOption = Row & { readonly name: JobOptionName };
 

@@ -6,8 +6,10 @@ import * as assert from "uvu/assert";
 import "../../server/app/domains.ts";
 import { fingerprintBytes, type Command } from "../../server/state/commands/command.ts";
 import { valueBytesMax, type Row } from "../../server/state/commands/row.ts";
-import { prefixRange, prefixRange } from "../../server/state/commands/key-range.ts";
+import { prefixRange } from "../../server/state/commands/key-range.ts";
 import { rejectionReasons } from "../../server/state/commands/rejection.ts";
+import { jobToken } from "../../server/domains/jobs/state/job-rows.ts";
+import { firstReusedId, stemOf } from "../../server/domains/jobs/state/reused-ids.ts";
 import { decodeResult } from "../../server/state/commands/result-codec.ts";
 import {
   type TransactionOperation,
@@ -24,7 +26,7 @@ import { newestRules } from "../../server/state/keys/newest-rules.ts";
 import { index } from "../../server/raft/entry.ts";
 import { deadlinesMax } from "../../server/state/earlier/deadline-limit.ts";
 import { shallowIndexRules } from "../../server/state/earlier/shallow-indexes.ts";
-import { lineOf } from "../../server/domains/jobs/state/step-pages.ts";
+import { lineOf, pageKey } from "../../server/domains/jobs/state/step-pages.ts";
 import { rulesIn } from "../../server/state/rules.ts";
 import { execute } from "../../server/state/keys/execute.ts";
 import { rowOf } from "../../server/state/rows/rows.ts";
@@ -167,6 +169,19 @@ const onStream = (more: Partial<StreamOperation> = {}): StreamOperation => ({
 });
 const sent = (epoch: number, seq: number) => onStream({ producer: { id: "p", epoch, seq } });
 
+const reusedId = (nth: number): string =>
+  firstReusedId(stemOf("j"), String(nth).padStart(20, "0"), "ended");
+/** Adds a job that has a place among the jobs of the id `j`. */
+const reusing = (nth: number): TransactionOperation => ({
+  ...{ op: "putJob", queue: "q", token: jobToken(1, reusedId(nth)), contentType: null },
+  ...{ state: utf8('{"attempt":0}'), value: none },
+});
+const signalOf = (storedMs: number): TransactionOperation => ({
+  ...{ op: "signalById", queue: "q", id: "j" },
+  line: lineOf({ kind: "signal", name: "a", at: 0, storedMs }),
+});
+const waitLine = '{"name":"a","at":0,"kind":"wait","untilMs":1}\n';
+
 /** Only an entry before `release-3` rejects it. */
 const tooDeep = [putOf("a", `${'{"a":'.repeat(100)}1${"}".repeat(100)}`)];
 
@@ -190,6 +205,12 @@ const newestRejections: readonly (readonly TransactionOperation[])[] = [
   [onStream({ action: "restart", owner: "job:q/1/step", value: none }), onStream()],
   [onStream(), onStream({ keepMs: 1 })],
   [putOf("a", '{"tags":[{}]}')],
+  [...[1, 2].map(reusing), signalOf(0)],
+  [
+    ...Array.from({ length: 65 }, (_, at) => reusing(at)),
+    { op: "cancelById", queue: "q", id: "j", children: true, wallMs: 1 },
+  ],
+  [reusing(1), putOf(pageKey("q", reusedId(1), 0), waitLine), signalOf(2)],
 ];
 
 const onQueue = { op: "deleteRange", range: prefixRange("p/"), limit: null } as const;
@@ -247,7 +268,7 @@ test("every reason for a rejection is remembered by its code once the feature is
     const result = decodeResult(answer);
     return result?.op === "failed" && "reason" in result.why ? result.why.reason : result;
   });
-  assert.equal([...new Set(reasons)], rejectionReasons().filter(Boolean));
+  assert.equal(new Set(reasons), new Set(rejectionReasons().filter(Boolean)));
 });
 
 test.run();

@@ -11,6 +11,7 @@ import { refusalOfEarlierExport } from "./routes/earlier-export.ts";
 import { isPageOfSteps, jobRows } from "./rows.ts";
 import { jobOperations, jobRejections } from "./log-operations.ts";
 import { jobKeyGuard, jobTransactionRule } from "./state/transaction-rule.ts";
+import { operationsById, orphanSlices, rejectionsById } from "./operations-by-id.ts";
 import { jobQuota } from "./quota.ts";
 import { jobTranslation } from "./routes/transaction-jobs.ts";
 import { jobCondition } from "./store/requested-jobs.ts";
@@ -22,8 +23,8 @@ export const jobs: Domain = {
   isReadOften: isPageOfSteps,
   refusalOfList: refusalOfEarlierExport,
   needs: jobHints,
-  operations: jobOperations,
-  rejections: jobRejections,
+  operations: { ...jobOperations, ...operationsById },
+  rejections: { ...jobRejections, ...rejectionsById },
   transactionRule: jobTransactionRule,
   keyGuard: jobKeyGuard,
   translation: jobTranslation,
@@ -32,7 +33,7 @@ export const jobs: Domain = {
   keyspaceDeclarations: jobDeclarations,
   rules: { jobs: jobRules },
   layer: jobLayer,
-  slices: [migrationSlices, partSlices],
+  slices: [orphanSlices, migrationSlices, partSlices],
   view: jobReads,
   pastView: pastJobs,
 };

@@ -26,6 +26,8 @@ export const jobQuota: QuotaRules = {
     const ops = new Set(done.map(({ op }) => op));
     // A job frees its space only after its last step. Its children are new jobs.
     if (ops.has("appendStep") && !ops.has("putJob")) return "neutral";
+    if (ops.has("signalById") && done.every(({ op }) => op === "signalById" || op === "cancelById"))
+      return "neutral";
     // An export may precede the deletion that frees space.
     return ops.has("keepJobHistory") ? "neutral" : null;
   },

@@ -15,6 +15,7 @@ import { dueKey, duePrefix, jobGroupLanes } from "./state/job-rows.ts";
 import { jobStateIn } from "./state/job-state.ts";
 import { queueListKey, queueListPrefix } from "./state/job-table.ts";
 import { queueOfPrefix, stateRowOf } from "./state/job-view.ts";
+import { orphansBytes, orphansIn, orphansPrefix } from "./state/orphans.ts";
 import { fullPageBytes, pageOfKey } from "./state/step-pages.ts";
 import { stepsIndexPrefix } from "./state/step-upkeep.ts";
 import { takenIndexPrefix } from "./state/taken-jobs.ts";
@@ -44,6 +45,12 @@ const withRecord: PlacesOf = (row, split, name) => {
   const queue = split.newName(name);
   const moved = { ...job, queue, stateBytes: state.value, state: jobStateIn(state.value) };
   const value = state.value === job.stateBytes ? row.value : encodeRecord(moved);
+  return withQueue({ ...row, value }, split, name);
+};
+
+const asOrphans: PlacesOf = (row, split, name) => {
+  const orphans = orphansIn(row);
+  const value = orphansBytes({ ...orphans, parentQueue: split.newName(orphans.parentQueue) });
   return withQueue({ ...row, value }, split, name);
 };
 
@@ -96,6 +103,7 @@ export const jobRows: readonly RowKind[] = [
   },
   { ...ofLookups, prefix: takenIndexPrefix, split: withJob },
   { ...ofLookups, prefix: jobGroupPrefix, split: withState(() => jobGroupLanes) },
+  { ...ofLookups, prefix: orphansPrefix, split: asOrphans },
   { ...ofLookups, prefix: stepsIndexPrefix, split: withQueue },
 ];
 

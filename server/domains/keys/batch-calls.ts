@@ -139,7 +139,7 @@ function transactionCall(json: unknown, name: string): BatchCall | Failure {
   const transaction = read.value;
   if (fitsInBatch(outlineOf(transaction)))
     return { op: "txn", transaction, conditions: unconditional };
-  const problem = `has a range, or more than ${batchPartsMax} conditions and operations`;
+  const problem = `has a range, a signal, a cancellation, or more than ${batchPartsMax} conditions and operations`;
   return badRequest(`\`${name}\` ${problem}; send it to /v1/txn`, name);
 }
 

@@ -189,7 +189,7 @@ export const finishCommand = ownCommand({
   help: "End a job that was taken, or cancel another one",
   fields: { ...ofJob, result: v.optional(withTraits(v.string(), { label: "TEXT" })) },
   words: ["queue", "token"],
-  flags: { result: "the result, which is stored if the job has --keep-result" },
+  flags: { result: "the result, which is stored if the job has --keep" },
   isWrite: true,
   async run(store, { queue, token, result }, signal) {
     const then = [{ op: "finishJob", queue, token, result }];

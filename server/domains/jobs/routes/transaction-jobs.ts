@@ -1,4 +1,4 @@
-/** Translates a transaction that adds or finishes jobs, or stores a step (`../store/requested-jobs.ts`). */
+/** Translates a transaction that adds, finishes, signals or cancels jobs, or stores a step (`../store/requested-jobs.ts`). */
 
 import { Buffer } from "node:buffer";
 import { newKinds } from "../../../../client/wire/step-records.ts";
@@ -13,13 +13,23 @@ import { badRequest, notApplied, shownValue, type Failure } from "../../../store
 import { recentClocks, type JobSurroundings } from "../store/job-surroundings.ts";
 import { jobIdsOf, queueWithoutShardKey } from "../store/new-jobs.ts";
 import { checkJobs, requestedJobOperations, withPutsOfJobs } from "../store/requested-jobs.ts";
+import {
+  checkedById,
+  checkSignals,
+  namesJobs,
+  requestedById,
+  withOperationsById,
+} from "./requested-by-id.ts";
 
 const standIns = { nowMs: 0, wallMs: 0, ids: { next: () => "0" }, newLink: () => "0" };
 
 export const jobTranslation: Translation = {
-  operations: requestedJobOperations,
-  check: checkJobs,
-  outline: (sent) => withPutsOfJobs(sent, standIns),
+  operations: { ...requestedJobOperations, ...requestedById },
+  check(fields, sent) {
+    checkJobs(fields, sent);
+    checkSignals(fields, sent);
+  },
+  outline: (sent) => withPutsOfJobs(namesJobs(sent) ? withOperationsById(sent, 0) : sent, standIns),
   async logged(all, { port, node }, pathOf) {
     const clocks = await recentClocks(port.store, node);
     if ("ok" in clocks) return clocks;
@@ -31,7 +41,14 @@ export const jobTranslation: Translation = {
       ids: jobIdsOf(node),
       newLink: () => Buffer.from(node.random.bytes(linkBytes)).toString("base64url"),
     };
-    return all.map((sent) => withPutsOfJobs(sent, context));
+    const forms = all.map((sent) => withPutsOfJobs(sent, context));
+    for (const [at, sent] of forms.entries()) {
+      if (!namesJobs(sent)) continue;
+      const checked = await checkedById(sent, { port, node }, pathOf(at));
+      if ("ok" in checked) return checked;
+      forms[at] = withOperationsById(checked, clocks.wallMs);
+    }
+    return forms;
   },
   pairResults: oneResultEach,
   explain(failure, sent) {

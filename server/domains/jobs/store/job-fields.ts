@@ -5,6 +5,7 @@ import * as v from "valibot";
 import {
   atMsMax,
   atMsMin,
+  bothNamesText,
   jobNameBytesMax,
   jobOptionsInOrder,
   type JobOption,
@@ -170,8 +171,13 @@ export const newJobFields = {
 
 /** The options of `NewJob.options`, in their order in the JSON of a transaction. */
 const furtherOptions = jobOptionsInOrder("id", "priority", "at", "idUntil")
-  .filter(({ isBasic }) => !isBasic)
-  .map((option) => ({ name: option.name, kind: option.kind, heldName: heldNameOf(option) }));
+  .filter(({ isBasic, standsFor }) => !isBasic && standsFor === undefined)
+  .map((option) => ({
+    name: option.name,
+    kind: option.kind,
+    heldName: heldNameOf(option),
+    alias: allOptions.find(({ standsFor }) => standsFor === option.name),
+  }));
 
 /** A group has one order, so no option may give a job another place. */
 function jobGroupProblem(
@@ -229,8 +235,11 @@ export function newJobOf(
   const job = traceparent === undefined ? plain : { ...plain, traceparent };
   const options: Record<string, unknown> = {};
   let isPlain = true;
-  for (const { name, heldName } of furtherOptions) {
-    const given = fields[name];
+  for (const { name, heldName, alias } of furtherOptions) {
+    const ofAlias = alias && fields[alias.name];
+    if (alias && ofAlias !== undefined && fields[name] !== undefined)
+      return badRequest(bothNamesText(alias, prefix), prefix + alias.name);
+    const given = ofAlias ?? fields[name];
     if (given === undefined) continue;
     options[heldName] = given;
     isPlain &&= name === "priority" && given === 0;

@@ -133,7 +133,7 @@ export function checkJobs(fields: Fields, transaction: RequestedTransaction): vo
 const additionFields = { op: v.unknown(), queue: v.unknown(), ...newJobFields };
 const putStepFields = { op: v.unknown(), queue: v.unknown(), token: v.unknown(), ...stepFields };
 
-function readQueue(fields: Fields): string {
+export function readQueue(fields: Fields): string {
   fields.get("op");
   const queue = fields.text("queue");
   const problem = queueNameProblem(queue);

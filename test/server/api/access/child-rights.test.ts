@@ -41,6 +41,13 @@ test("without the right on the children, a cancellation changes nothing", async 
   const path = "/v1/jobs/q/job?id=j&running=true";
   const { status, json } = await narrow("DELETE", path);
   assert.equal([status, json["outcome"]], [403, "not_applied"]);
+  const then = [{ op: "cancelJob", queue: "q", id: "j" }];
+  const others = [
+    { op: "cancelJob", children: false },
+    { op: "signalJob", name: "go" },
+  ];
+  for (const each of [...then, ...others.map((other) => ({ ...other, queue: "kids", id: "j" }))])
+    assert.is((await narrow("POST", "/v1/txn", { then: [each] })).status, 403);
   assert.equal((await narrow("GET", `/v1/jobs/q/lost?tokens=${token}`)).json["lost"], []);
   assert.is((await narrow("DELETE", `${path}&children=false`)).json["cancelled"], true);
   assert.is((await wide("GET", "/v1/jobs/kids")).json["due"], 1);

@@ -73,7 +73,13 @@ class Orders {
       const codes = ["not_found"] as const;
       const isCancelled = scene.chance(0.1);
       if (scene.chance(0.3)) await scene.ending("signalling", jobs.signal(id, "go", 0), { codes });
-      const call = isCancelled ? jobs.cancel(id, { running: true }) : jobs.signal(id, "go", true);
+      const alone = () =>
+        isCancelled ? jobs.cancel(id, { running: true }) : jobs.signal(id, "go", true);
+      const call: Promise<unknown> = scene.chance(0.5)
+        ? alone()
+        : kv.transact((tx) =>
+            isCancelled ? tx.cancel(jobs, id) : tx.signal(jobs, id, "go", true),
+          );
       const ending = await scene.ending(isCancelled ? "cancelling" : "signalling", call, { codes });
       if ("error" in ending || isCancelled) continue;
       const isStill = (): boolean => text !== undefined && this.#present.get(id) === text;

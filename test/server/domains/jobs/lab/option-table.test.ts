@@ -1,5 +1,6 @@
 /** Each option of the table reaches the stored job, on every way that adds a job. */
 
+import { rejects } from "node:assert";
 import * as assert from "uvu/assert";
 import { test } from "uvu";
 import { object } from "../../../../../client/objects/object.ts";
@@ -73,6 +74,11 @@ interface Way {
 
 const ways: Readonly<Record<string, Way>> = {
   add: { add: ({ kv }, queue, options) => kv.jobs(queue).add("v", options) },
+  with: {
+    takes: ({ name }) => name !== "id",
+    add: ({ kv }, queue, { id, ...defaults }) =>
+      kv.transact((tx) => tx.add(kv.jobs(queue).with(defaults), "v", { id } as never)),
+  },
   "tx.add": {
     add: ({ kv }, queue, options) => kv.transact((tx) => tx.add(kv.jobs(queue), "v", options)),
   },
@@ -161,6 +167,11 @@ test("each option changes the stored job, on every way", () =>
       }
     };
     await Promise.all(Object.entries(ways).map(check));
+    for (const [way, { add }] of Object.entries(ways)) {
+      if (/command|child/.test(way)) continue;
+      const both = add(lab, queueOf(way, 39), { keep: "1h", keepResult: "1h" });
+      await rejects(both, /are the same option/, way);
+    }
     assert.equal(ignored, []);
   }));
 

@@ -152,7 +152,7 @@ export const endingScenarios: readonly Scenario[] = [
     log: {
       bull: "good, bad, default, GOOD, broken, DEFAULT",
       kv: "good, bad, default, GOOD, broken, rejected",
-      difference: "It needs `keepResult`",
+      difference: "It needs `keep`",
     },
   },
   {
