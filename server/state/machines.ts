@@ -112,7 +112,9 @@ export const machineOf = (number: MachineNumber): Machine =>
 
 /** The machine of the keys rejects an invalid header. */
 export const machineOfEntry = ({ data }: LogEntry): Machine =>
-  hasCommandHeader(data) ? machineOf(machineIn(data)) : keys;
+  machineIn(data) === machineNumbers.keys || !hasCommandHeader(data)
+    ? keys
+    : machineOf(machineIn(data));
 
 /** Executes the command of an entry. Throws `NewerEntry` if only a later version knows it. */
 export const applyCommand = (state: MachineState, entry: LogEntry): CommandResult =>

@@ -37,7 +37,7 @@ import {
 import { keySize, rowOverheadBytes, rowSize } from "../../state/keys/row-sizes.ts";
 import { expiresMsOf, type NewDeadline } from "../../state/commands/dates.ts";
 import { noRows, type Names } from "../../state/keys/declared-needs.ts";
-import { addLease, namingKey, rangeNeed, smallRow } from "../../state/keys/key-needs.ts";
+import { addLease, namePut, namingKey, rangeNeed, smallRow } from "../../state/keys/key-needs.ts";
 import { heldDatesKey } from "../../state/rows/hidden-rows.ts";
 import { keyJson } from "./operation-json.ts";
 
@@ -56,7 +56,13 @@ const addressChoice: codec.Codec<"keep" | "delete"> = {
 const row = orNull(rowCodec);
 const increment = { key, by: integer, min: orNull(integer), max: orNull(integer) };
 
-const reads = { ...readsKey, others: noRows, fitsInBatch: true, mostBytes: addsNothing };
+const reads = {
+  ...readsKey,
+  names: namingKey("read"),
+  others: noRows,
+  fitsInBatch: true,
+  mostBytes: addsNothing,
+};
 const writes = { ...writesKey, others: noRows, fitsInBatch: true, mostBytes: addsNothing };
 const onRange = { keys: () => [], mostBytes: addsNothing };
 const onNumber = {
@@ -77,15 +83,7 @@ export const keyOperations: LogOperations<KeyOperation> = {
     run: runPut,
     mostBytes: rowSize,
     failsEarly: true,
-    names(put, names) {
-      const expiresMs = expiresMsOf(put, names.timeMs);
-      names.key(put.key, {
-        valueBytes: put.value.byteLength,
-        expiresMs,
-        lease: put.lease,
-        value: put.value,
-      });
-    },
+    names: namePut,
     others({ lease }, list) {
       if (lease !== undefined) addLease(list, lease, "count");
     },

@@ -18,7 +18,7 @@ import {
 import type { ReplicaParts } from "./replica-options.ts";
 import { WavePace } from "./wave-pace.ts";
 import { domainTable } from "../../base/domain-tables.ts";
-import { machineOfEntry } from "../../state/machines.ts";
+import type { Machine } from "../../state/declared/machine.ts";
 import type { Configuration } from "../../raft/configuration.ts";
 import type { RowReader } from "../../state/rows/rows.ts";
 
@@ -70,17 +70,21 @@ export interface SlicesOptions extends Pick<
 export const workOf = (slices: readonly SliceKind[] = kinds()): NonNullable<SliceKind["work"]>[] =>
   slices.flatMap(({ work }) => work ?? []).sort((a, b) => (a.condition < b.condition ? -1 : 1));
 
-/** Whether an applied command is long work, and no traffic. */
-export function isSlice(entry: LogEntry): boolean {
-  const { number, isBackground } = machineOfEntry(entry);
+let sliceBytesMax: number | undefined;
+
+/** Whether an applied command of this machine is long work, and no traffic. */
+export function isSlice({ data }: LogEntry, { number, isBackground }: Machine): boolean {
   if (isBackground === true) return true;
-  for (const { machineNumber, bytes } of kinds()) {
-    if (machineNumber !== number || entry.data.byteLength !== commandHeaderBytes + bytes.byteLength)
-      continue;
-    if (Buffer.compare(commandBytes(entry.data), bytes) === 0) return true;
-  }
-  return false;
+  // Most commands are longer than any slice.
+  sliceBytesMax ??= Math.max(...kinds().map(({ bytes }) => bytes.byteLength));
+  return data.byteLength <= commandHeaderBytes + sliceBytesMax && isCommandOfSlice(data, number);
 }
+
+const isCommandOfSlice = (data: Uint8Array, number: MachineNumber): boolean =>
+  kinds().some(
+    ({ machineNumber, bytes }) =>
+      machineNumber === number && Buffer.compare(commandBytes(data), bytes) === 0,
+  );
 
 /** The shares of the time beside requests. */
 const [awaitedShare, patientShare] = [1 / 2, 1 / 5];

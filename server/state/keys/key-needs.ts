@@ -1,7 +1,8 @@
 /** The lists of rows that the operations on keys and on leases share (`declared-needs.ts`). They need no state, and so no rehearsal. */
 
+import { expiresMsOf } from "../commands/dates.ts";
 import { prefixRange } from "../commands/key-range.ts";
-import { rangeRowsMax, resultBytesMax } from "../commands/transaction.ts";
+import { rangeRowsMax, resultBytesMax, type PutOperation } from "../commands/transaction.ts";
 import type { KeyNeed, PlannedRow, RangeNeed } from "../port/prefetch.ts";
 import { leaseKey, queuePrefix } from "../rows/hidden-rows.ts";
 import type { Names, NeedList } from "./declared-needs.ts";
@@ -14,6 +15,12 @@ export const namingKey =
   (use: KeyNeed["use"]) =>
   ({ key }: { readonly key: string }, names: Names): void =>
     names.key(key, use);
+
+export function namePut(put: PutOperation, names: Names): void {
+  const { key, value, lease } = put;
+  const expiresMs = expiresMsOf(put, names.timeMs);
+  names.key(key, { valueBytes: value.byteLength, expiresMs, lease, value });
+}
 
 export function rangeNeed(
   range: RangeNeed["range"],

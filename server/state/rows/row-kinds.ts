@@ -101,9 +101,21 @@ export const pinnedKeys = (): readonly string[] => table().pinnedKeys;
 
 export const isReadOften = (row: Row): boolean => table().readOften.some((is) => is(row));
 
+/** The table, the watches and the history each ask for the kind of a changed row, one after the other. */
+let lastKey = "";
+let lastKind: StoredKind | null = null;
+
 /** Null for the key of a user, and for a row that only a later version knows. */
 export function kindOfRow(key: string): StoredKind | null {
   if (!isHidden(key)) return null;
+  if (key !== lastKey) {
+    lastKind = kindOfHiddenRow(key);
+    lastKey = key;
+  }
+  return lastKind;
+}
+
+function kindOfHiddenRow(key: string): StoredKind | null {
   for (const kind of table().byFirstLetter[key.charCodeAt(1)] ?? noKinds) {
     const { prefix } = kind;
     if (key.startsWith(prefix) && (key.length === prefix.length || prefix.endsWith("/")))
