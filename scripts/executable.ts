@@ -64,6 +64,8 @@ export function buildExecutable(file: string, options: BuildOptions = {}): strin
         ...(isForProfile ? [] : ["--bytecode", "--no-optimize-bytecode"]),
         "--format=esm",
         "--splitting",
+        // The start links each chunk, so small ones are merged.
+        "--min-chunk-size=16384",
         "--sourcemap=inline",
         commitFlag(),
         '--define=globalThis.kvEmbeddedRuntime="bun"',

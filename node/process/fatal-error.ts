@@ -3,7 +3,7 @@
 import { dirname } from "node:path";
 import { isError } from "../../client/wire/realms.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
-import { CommitLost } from "../../server/replica/loop/lost-commit.ts";
+import { CommitLost } from "../../server/replica/loop/lost-commit-error.ts";
 import { ExcludedFeatures } from "../../server/replica/members/features.ts";
 import { NewerEntry } from "../../server/state/features/newer-entry.ts";
 import { UsageError, exitCodes, StartError, type ExitCode } from "./exit.ts";

@@ -78,11 +78,7 @@ function familyUsage(name: string, commands: readonly DeclaredCommand[]): string
   return [name, ...wordFields(only).map(wordOf)].join(" ");
 }
 
-const commandsByFamily = new Map<string, DeclaredCommand[]>();
-for (const command of declared.commands) {
-  const [family = ""] = command.name.split(" ");
-  commandsByFamily.set(family, [...(commandsByFamily.get(family) ?? []), command]);
-}
+const commandsByFamily = Map.groupBy(declared.commands, ({ name }) => name.split(" ")[0]);
 
 function usageOfFamily(family: Family): PromptUsage {
   const commands = commandsByFamily.get(family.family) ?? [];

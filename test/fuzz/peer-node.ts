@@ -20,7 +20,7 @@ import {
 } from "../../server/raft/entry.ts";
 import { encodeCommand } from "../../server/state/commands/command-codec.ts";
 import { frameCommand } from "../../server/state/commands/command-header.ts";
-import { CommitLost } from "../../server/replica/loop/lost-commit.ts";
+import { CommitLost } from "../../server/replica/loop/lost-commit-error.ts";
 import { NewerEntry } from "../../server/state/features/newer-entry.ts";
 import { SimulatedNodes } from "../server/nodes-scene.ts";
 import { mutate } from "./mutation.ts";

@@ -550,8 +550,9 @@ function loadedBy(path: string): string[] {
 
 test("the start of the program, and of a node, loads nothing slow that it may not need", () => {
   const optional =
-    /^(?:node:(?:http[s2]?|child_process|readline)$|@bufbuild|aws4fetch|@aws-sdk|@smithy|csv-parse|string-w)/;
-  const ofNodes = /^(?:node:(?:zlib|tls)|hono|@msgpack\/msgpack|repl\/repl\.ts)$/;
+    /^(?:node:(?:http[s2]?|child_process|readline|querystring)$|croner|@bufbuild|aws4fetch|@aws-sdk|@smithy|csv-parse|string-w)/;
+  const ofNodes =
+    /^(?:node:(?:zlib|tls)|hono|@msgpack\/msgpack|@valibot\/to-json-schema|repl\/repl\.ts)$/;
   const among = (path: string, slow: RegExp) => loadedBy(path).filter((name) => slow.test(name));
   assert.equal(among("cmd/program.ts", optional), []);
   assert.equal(among("cmd/program.ts", ofNodes), []);
@@ -560,8 +561,14 @@ test("the start of the program, and of a node, loads nothing slow that it may no
   assert.equal(among("cmd/archive/store/open-store.ts", /^@aws-sdk|^@smithy/), []);
 });
 
-test("the start of the program loads the declarations of exports and of Deno KV without their work", () => {
-  const work = ["cmd/transfer/export.ts", "server/domains/deno/store/databases.ts"];
+test("the start of the program loads the declarations without the work of exports, of Deno KV and of a replica", () => {
+  const work = [
+    "cmd/transfer/export.ts",
+    "server/domains/deno/store/databases.ts",
+    "server/raft/step.ts",
+    "server/state/earlier/earlier-rules.ts",
+    "server/state/machines.ts",
+  ];
   const atStart = loadedBy("cmd/program.ts");
   assert.equal(
     work.filter((path) => atStart.includes(path)),

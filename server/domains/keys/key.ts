@@ -21,7 +21,7 @@ import { problemAnswer } from "../../api/http/problem.ts";
 import { anyBytesTypes } from "../../api/operations/byte-types.ts";
 import { operation } from "../../api/operations/command.ts";
 import { heldAtMost, timeParameter } from "../../api/operations/common-fields.ts";
-import { problemTypes } from "../../api/operations/description.ts";
+import { problemTypes } from "../../api/operations/problem-types.ts";
 import { queryReader } from "../../api/operations/input.ts";
 import type { Admitted, Answering } from "../../api/operations/operation.ts";
 import { readOptionsIn, recencyHeaders, revisionField } from "../../api/operations/read-fields.ts";

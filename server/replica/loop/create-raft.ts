@@ -4,7 +4,8 @@ import { raftLimits } from "../../limits.ts";
 import { featureSurvey, withAgreedFeatures, withBaseline } from "../members/features.ts";
 import { Raft, type RaftOptions } from "../../raft/raft.ts";
 import { committedRule, knownCommitIndex } from "../../raft/step.ts";
-import { CommitLost, savedCommitIndex } from "./lost-commit.ts";
+import { savedCommitIndex } from "./lost-commit.ts";
+import { CommitLost } from "./lost-commit-error.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 
 export function createRaft(

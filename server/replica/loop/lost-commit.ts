@@ -9,22 +9,11 @@
  */
 
 import type { CommitStore } from "../../ports.ts";
-import { index, type Index, type NodeId } from "../../raft/entry.ts";
+import { index, type Index } from "../../raft/entry.ts";
 import type { LogReader, LogView } from "../../raft/log-view.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { knownCommitIndex } from "../../raft/step.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
-
-export class CommitLost extends Error {
-  override name = "CommitLost";
-
-  constructor(leader: NodeId, committed: Index) {
-    super(
-      `acknowledged writes are lost: this node knows that its entries up to ${committed} were committed, ` +
-        `but the leader, node ${leader}, has other entries in their place`,
-    );
-  }
-}
 
 /** The commit index from before this start. 0 if it is unknown, or the log no longer has that entry. */
 export function savedCommitIndex(store: CommitStore | undefined, log: LogReader): Index {

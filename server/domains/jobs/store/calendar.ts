@@ -1,6 +1,7 @@
 /** The times of a schedule. croner has the calendar, and the runtime the time zones. Only a node calls this, never `apply`. */
 
-import { Cron } from "croner";
+import { createRequire } from "node:module";
+import type * as croner from "croner";
 import { isError } from "../../../../client/wire/realms.ts";
 import { invalidValue, shownValue, badRequest, type Failure } from "../../../store/failure.ts";
 
@@ -38,13 +39,21 @@ function checkQuestionMarks(cron: string): Failure | null {
   return badRequest(`${problem}; ${advice}`, "cron");
 }
 
+let loaded: typeof croner | undefined;
+
+/** Most starts need no calendar. The bundler follows only a plain `require`, which Node.js and Deno lack when they run the source. */
+const loadPackage = (): typeof croner =>
+  typeof require === "function" ? require("croner") : createRequire(import.meta.url)("croner");
+
 /** As in Vixie cron, a list of hours is a list of fixed times, of which a change of summer time skips and repeats none. */
-const calendarOf = (cron: string, timeZone: string): Cron =>
-  new Cron(withRanges(cron), {
+function calendarOf(cron: string, timeZone: string): croner.Cron {
+  const { Cron } = (loaded ??= loadPackage());
+  return new Cron(withRanges(cron), {
     timezone: timeZone,
     mode: "5-or-6-parts",
     fixedTimeRule: "no-wildcard",
   });
+}
 
 /** The first occurrence after a wall time. Null if the timing never occurs again. Throws if the timing is invalid. */
 export function occurrenceAfter(timing: Timing, afterMs: number): number | null {

@@ -3,12 +3,15 @@
  * step has the stream. ID is the id that the program has chosen, so a later job with that id is the same owner.
  */
 
-import { unescape } from "node:querystring";
 import type { Offset } from "./stream.ts";
 
 const form = /^job:([^/]*)(\/[^/]*\/)(.*)$/s;
 
 const encoded = (text: string): string => encodeURIComponent(text.toWellFormed());
+
+/** It accepts invalid escapes. An import of the module would slow down every start of the program. */
+const decoded = (text: string): string =>
+  process.getBuiltinModule("node:querystring").unescape(text);
 
 /** The owners of all steps of the job begin with this text. */
 export const ownerOfJob = (queue: string, id: string): string =>
@@ -17,7 +20,7 @@ export const ownerOfJob = (queue: string, id: string): string =>
 /** Null if the owner is no job. */
 export function jobOfOwner(owner = ""): { readonly queue: string; readonly id: string } | null {
   const [, queue, id = ""] = form.exec(owner) ?? [];
-  return queue === undefined ? null : { queue: unescape(queue), id: unescape(id.slice(1, -1)) };
+  return queue === undefined ? null : { queue: decoded(queue), id: decoded(id.slice(1, -1)) };
 }
 
 export const isOwnerOfStep = (owner: string | undefined): boolean =>
@@ -39,5 +42,5 @@ export const mayRestart = (owner: string, present = ""): boolean =>
 /** The owner after its queue has got another name. Other owners stay. */
 export function withQueueRenamed(owner: string, rename: (queue: string) => string): string {
   const [, queue, id, step] = form.exec(owner) ?? [];
-  return queue === undefined ? owner : `job:${encoded(rename(unescape(queue)))}${id}${step}`;
+  return queue === undefined ? owner : `job:${encoded(rename(decoded(queue)))}${id}${step}`;
 }
