@@ -83,7 +83,9 @@ export function isSlice({ data }: LogEntry, { number, isBackground }: Machine): 
 const isCommandOfSlice = (data: Uint8Array, number: MachineNumber): boolean =>
   kinds().some(
     ({ machineNumber, bytes }) =>
-      machineNumber === number && Buffer.compare(commandBytes(data), bytes) === 0,
+      machineNumber === number &&
+      data.byteLength === commandHeaderBytes + bytes.byteLength &&
+      Buffer.compare(commandBytes(data), bytes) === 0,
   );
 
 /** The shares of the time beside requests. */
