@@ -101,11 +101,15 @@ function sequenceOf(jobs: JobReader, job: Job): Job[] {
   return all.toSpliced(older < 0 ? all.length : older, 0, plain);
 }
 
-/** Call it for a job that is new, or has ended. A key of another type belongs to the program. */
-export function dropEarlierProgress(rows: Rows, job: Job): void {
+/**
+ * Call it for a job that is new, or has ended. A key of another type belongs to the program. `justBegun` has the ids in the keys
+ * of the jobs that this entry has taken for the first time, and that have no progress yet.
+ */
+export function dropEarlierProgress(rows: Rows, job: Job, justBegun?: ReadonlySet<string>): void {
   const key = progressPrefix(job.queue) + (job.state.id ?? job.id);
   if (rows.get(key)?.contentType !== progressType) return;
-  if (!sequenceOf(jobsIn(rows), job).some(({ state }) => hasBegun(state))) rows.remove(key);
+  const hasRun = ({ id, state }: Job): boolean => hasBegun(state) && justBegun?.has(id) !== true;
+  if (!sequenceOf(jobsIn(rows), job).some(hasRun)) rows.remove(key);
 }
 
 /** Every other suspension has a deadline or a `wakeAt`. */
@@ -191,6 +195,8 @@ export class DebouncedJobs implements DebounceUpkeep {
   readonly #changed = new Map<string, ChangedId>();
   /** The ids in the keys of new jobs. Such a job may have the number of a job that the entry has ended. */
   readonly #added = new Set<string>();
+  /** The ids in the keys of the jobs that are taken for the first time. */
+  readonly #begun = new Set<string>();
   /** The failed jobs whose move has dropped their mark. */
   readonly #unmarked: Job[] = [];
   /** The plain jobs that have left their queue. Few of them have a debounced job that waits. */
@@ -200,6 +206,7 @@ export class DebouncedJobs implements DebounceUpkeep {
     const job = (after ?? before) as Job;
     if (job.state.id === undefined) return;
     if (before !== null && after !== null && hasMark(before)) this.#unmarked.push(after);
+    if (before !== null && !hasBegun(before.state) && hasBegun(job.state)) this.#begun.add(job.id);
     if (hasIdUntil(job)) {
       const changed = this.#changedId(job);
       for (const each of [before, after]) if (each !== null) noteIfBegun(changed, each);
@@ -233,7 +240,7 @@ export class DebouncedJobs implements DebounceUpkeep {
       mark(jobs, jobs.find(queue, id), revision);
     for (const changed of this.#changed.values()) {
       const all = sequenceOf(jobs, changed.job);
-      if (changed.hasEnded && all.length > 0) dropEarlierProgress(rows, changed.job);
+      if (changed.hasEnded && all.length > 0) dropEarlierProgress(rows, changed.job, this.#begun);
       for (const job of all.filter(hasIdUntil)) noteIfBegun(changed, job);
       const { begunId } = changed;
       if (begunId === null) continue;

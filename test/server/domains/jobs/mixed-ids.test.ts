@@ -136,7 +136,7 @@ for (const idUntil of [undefined, "ended", "taken"] as const)
     }
   });
 
-for (const [before, after] of [deployments[0], deployments[2], ["taken", "taken"]] as const)
+for (const [before, after] of [deployments[0], deployments[2], ["taken", "taken"]] as const) {
   testScene(
     `a job with ${before} has its progress until one with ${after} is next`,
     async (scene) => {
@@ -149,6 +149,19 @@ for (const [before, after] of [deployments[0], deployments[2], ["taken", "taken"
       assert.not.ok(hasProgress(scene, "page"));
     },
   );
+
+  test(`one entry ends a job with ${before} and its progress, and takes one with ${after}`, async () => {
+    for (const id of ids) {
+      const scene = new JobScene();
+      await add(scene, "old", before, id);
+      const old = await scene.take("q");
+      await putProgress(scene, id);
+      await add(scene, "new", after, id);
+      const { jobs } = await scene.ok("POST", "q/next", { finish: [old?.["token"]], take: 1 });
+      assert.equal([(jobs as JobJson[])[0]?.["value"], hasProgress(scene, id)], ["new", false]);
+    }
+  });
+}
 
 test("an add keeps a key of the program, and an entry of 2.0.0 keeps the progress", async () => {
   for (const [scene, contentType] of [
