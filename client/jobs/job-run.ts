@@ -9,6 +9,7 @@
  *   its result finds no space         give back for the time of a lease, with the rejection as the reason
  *   it exceeds `timeout`              give back and abort `job.signal`. The handler may go on, but can no longer end the job
  *   it throws the error of a step     fail, because that step has used up its attempts
+ *   it lacks a patch of the job       give back with the attempt (`job-patches.ts`)
  *   its steps interrupt it            suspend, give back or fail, as `job-steps.ts` decides
  *   the value cannot be decoded       give back without calling the handler, because a newer worker may know the value
  *
@@ -34,7 +35,9 @@ import type { TokenCall } from "./job-token.ts";
 import { committing, type Job } from "./job.ts";
 import { LateResult } from "./late-result.ts";
 import { outlastOutages, type Patience } from "./outages.ts";
+import { missingPatch } from "./patch-history.ts";
 import { StepFailed } from "./step-errors.ts";
+import { StepStore } from "./step-store.ts";
 import { ResumableJob, type HandlerRun } from "./resumable-job.ts";
 
 export type JobListener = (error: unknown, job: Job<unknown>) => void;
@@ -79,6 +82,7 @@ export class JobRun implements HandlerRun {
   #leaveHandler: ((result: undefined) => void) | null = null;
   /** The result that the handler has returned after its own finish. */
   #lateValue: { readonly value: unknown } | null = null;
+  #patchSearch: Promise<void> | null = null;
 
   constructor(options: JobRunOptions, held: HeldJob, patience: Patience) {
     const { port, batches, codecs, timeoutMs, onRepeat } = options;
@@ -107,6 +111,22 @@ export class JobRun implements HandlerRun {
     });
     if (this.#leaveHandler === null) this.#stopSteps(this.steps);
     return this.steps;
+  }
+
+  /** Only a job with a patch gets steps, because they would wait for the calls that a handler has left out with an early return. */
+  beginStepsIfPatched(): Promise<void> | null {
+    const custody = this.#custody;
+    if (this.steps !== null || custody.held.hasSteps !== true || custody.isOver) return null;
+    const search = async (): Promise<void> => {
+      const store = new StepStore(custody, this.#patience);
+      // After an error, the steps read again, and end the run as that read requires.
+      const isPatched = await store.read().then(
+        () => missingPatch(store.history, new Set()) !== undefined,
+        () => true,
+      );
+      if (isPatched) this.beginSteps();
+    };
+    return (this.#patchSearch ??= search());
   }
 
   /** The handler has returned or timed out, and no further call may begin. */
@@ -339,6 +359,8 @@ export class JobRun implements HandlerRun {
       );
       hasReturned = true;
       isCutShort = this.#custody.hasShownAbort;
+      const search = this.beginStepsIfPatched();
+      if (search !== null) await search;
     } finally {
       this.#leaveHandler = null;
       if (this.steps !== null) await this.steps.end(hasReturned);

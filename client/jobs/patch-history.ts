@@ -61,7 +61,7 @@ export function recordsAhead(
 
 /**
  * The record of a patch that is true and not retired, if this run must make its call before it begins the call `next`.
- * Without `next`, the run is about to finish the job.
+ * Without `next`, the run is about to finish or fail the job.
  *
  * Only a call with a record before the patch may begin. Any other call may be the old path, even if the run has yet to make
  * earlier calls, because the deployment of the patch may have inserted those calls.

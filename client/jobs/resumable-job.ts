@@ -67,6 +67,8 @@ export interface HandlerRun {
   readonly isAtTop: boolean;
   readonly spans: WorkSpans | null;
   beginSteps(): JobSteps;
+  /** Call it before the job ends. Null unless the job has records that this run has not read. */
+  beginStepsIfPatched(): Promise<void> | null;
   defer(cleanUp: () => unknown): void;
   report(error: unknown): void;
 }
@@ -301,10 +303,12 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
 
   override fail(reason?: unknown): Promise<void> {
     void this.#runningStep?.outputs.discard();
-    return this.#givingUp((steps) =>
-      steps?.failed.thrown.size
-        ? steps.endAfterReopen(() => super.fail(reason))
-        : super.fail(reason),
+    return this.#givingUp(
+      (steps) =>
+        steps?.failed.thrown.size
+          ? steps.endAfterReopen(() => super.fail(reason))
+          : super.fail(reason),
+      { isFinal: true },
     );
   }
 
@@ -312,6 +316,8 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
   async #afterSteps<V>(finish: () => Promise<V>): Promise<V> {
     const run = this.#runningStep === undefined ? this.#parts.run : null;
     if (run !== null) await finallyBegun;
+    const search = run?.beginStepsIfPatched();
+    if (search) await search;
     const drained = run?.steps?.whenDrained();
     if (drained) await drained;
     run?.steps?.failed.checkHeard();
@@ -319,12 +325,19 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
   }
 
   /** Waits only if a `finally` makes a call. An earlier step may hang, and may be the reason for this ending. */
-  async #givingUp(end: (steps: JobSteps | null) => Promise<void>): Promise<void> {
+  async #givingUp(
+    end: (steps: JobSteps | null) => Promise<void>,
+    { isFinal = false } = {},
+  ): Promise<void> {
     const { run } = this.#parts;
     if (run !== null && this.#runningStep === undefined) {
       const before = run.steps?.callCount ?? 0;
       await finallyBegun;
       if (run.steps !== null && run.steps.callCount > before) await run.steps.whenDrained();
+      const search = isFinal && run.beginStepsIfPatched();
+      if (search) await search;
+      const checking = isFinal && run.steps?.checkPatches();
+      if (checking) await checking;
     }
     const steps = run?.steps ?? null;
     if (steps !== null) steps.isGivenUp = true;

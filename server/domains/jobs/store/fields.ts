@@ -91,6 +91,7 @@ export const takenJob = v.object({
     v.boolean(),
     "If true, this is the first attempt, and the job has stored no step.",
   ),
+  hasSteps: optionalField(v.boolean(), "If true, the job has stored a step, a wait or a patch."),
   ordersSteps: optionalField(
     v.boolean(),
     "If true, `putStep` takes `holdMs` and the kinds that need it.",
@@ -114,6 +115,7 @@ export const takenJobJson = ({
   errorDetail,
   group,
   isFresh,
+  hasSteps,
   ordersSteps,
   traceparent,
 }: TakenJob) => ({
@@ -133,6 +135,7 @@ export const takenJobJson = ({
   errorDetail,
   group,
   fresh: isFresh,
+  hasSteps,
   ordersSteps,
   traceparent,
 });

@@ -199,6 +199,7 @@ const takenJobOf = (token: string, state: JobState, value: TakenJob["value"]): T
   clearedLeases: state.clearedLeases || undefined,
   isFresh:
     (state.attempt === 1 && !state.lostLeases && state.clearedLeases === undefined) || undefined,
+  hasSteps: state.clearedLeases !== undefined || undefined,
   ordersSteps: true,
   id: idOfJob(token, state),
   attemptsLeft: state.retryMs && Math.max(0, state.retryMs.length + 1 - state.attempt),

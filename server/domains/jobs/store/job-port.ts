@@ -88,6 +88,8 @@ export interface TakenJob {
   readonly isSuspect?: true;
   /** This is the first attempt, and the job has stored no step. */
   readonly isFresh?: true | undefined;
+  /** A worker has stored a record of the job's steps. */
+  readonly hasSteps?: true | undefined;
   /** Always true. Without it, a worker of 2.0.0 stores its steps without their order. */
   readonly ordersSteps?: true | undefined;
   readonly traceparent?: string | undefined;

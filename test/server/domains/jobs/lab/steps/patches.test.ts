@@ -152,6 +152,72 @@ for (const ending of ["return", "commit"])
     assert.is(await lab.kv.get("old"), undefined);
   });
 
+const approval = async (job: ResumableJob) =>
+  (await job.patched("new charge")) && (await job.waitFor("approval", long))?.value;
+
+const withoutSteps: Record<string, (job: ResumableJob) => unknown> = {
+  return: () => "paid",
+  finish: (job) => job.finish(),
+  commit: (job) => job.commit((tx) => void tx.do({ op: "incr", key: "old" })),
+  fail: (job) => job.fail("old"),
+};
+
+story("old code without a new step neither ends nor fails a patched job", async (lab) => {
+  const { jobs, deploy, waits, end, errors } = await deployment(lab, []);
+  const first = (job: ResumableJob) => job.step("first", () => 1);
+  await deploy((job) => first(job).then(() => approval(job)));
+  await waits("approval");
+  for (const handler of [
+    ...Object.values(withoutSteps),
+    (job: ResumableJob) => void job.fail("not awaited"),
+    (job: ResumableJob) => first(job).then(() => job.fail("after a step")),
+    (job: ResumableJob) => (void first(job), job.finish()),
+  ]) {
+    await deploy(handler);
+    errors.length = 0;
+    await jobs.signal("j", "approval", "denied");
+    const hasEnded = async () => /finished|failed/.test(String((await jobs.get("j"))?.state));
+    await until(lab, async () => errors.length > 0 || (await hasEnded()));
+    assert.match(String(errors[0]), lacksPatch, String(handler));
+  }
+  await deploy((job) => first(job).then(() => approval(job)));
+  assert.equal([await end(), await lab.kv.get("old")], ["denied", undefined]);
+});
+
+story("code without steps ends other jobs at once, and reads only stored steps", async (lab) => {
+  let reads = 0;
+  const { kv } = relayedClient(lab, (request, send) => {
+    if (request.path.includes("/steps")) reads++;
+    return send();
+  });
+  for (const [name, ending] of Object.entries(withoutSteps)) {
+    const jobs = lab.kv.jobs(name);
+    const stateOf = async (id: string) => (await jobs.get(id))?.state;
+    const terms = { keepResult: "1h", retry: [10, 10] };
+    await jobs.add("", { id: "stepped", ...terms });
+    const before = startWorker(jobs, async (job) => {
+      await job.retirePatch("p");
+      await Promise.all([job.step("a", () => 1), job.step("b", () => 1), job.waitFor("go", long)]);
+    });
+    await until(lab, async () => (await jobs.get("stepped"))?.waitsFor?.includes("go"));
+    await before.stop();
+    await jobs.add("plain", { id: "plain", ...terms });
+    await jobs.signal("stepped", "go");
+    const beganMs = Date.now();
+    reads = 0;
+    const worker = startWorker(kv.jobs(name), (job) =>
+      job.text() === "plain" && job.attempt === 1 ? job.giveBack() : ending(job),
+    );
+    for (const id of ["plain", "stepped"])
+      await until(
+        lab,
+        async () => (await stateOf(id)) === (name === "fail" ? "failed" : "finished"),
+      );
+    assert.equal([reads, Date.now() - beganMs < 3_000], [1, true], name);
+    await worker.stop();
+  }
+});
+
 story("old code does not pass a patch whose new path has not begun", async (lab) => {
   const scene = await deployment(lab);
   const { jobs, deploy, waits, end } = scene;
@@ -340,7 +406,7 @@ story("a worker of 2.0.0 gets no job with a patch, and the job keeps its attempt
   await deploy(orderOf("patched", ran));
   await jobs.signal("j", "before");
   await waits("after");
-  await deploy(orderOf("old", ran), kv);
+  await deploy(() => "without steps", kv);
   await jobs.signal("j", "after");
   await until(lab, async () => (await jobs.get("j"))?.error?.includes("worker of 3.0"));
   await deploy(orderOf("patched", ran));
