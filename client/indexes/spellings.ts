@@ -93,10 +93,18 @@ function checkedFormOf(
   const form = storedFormOf(probe, given);
   const isUnusable = option !== "equals" && form !== undefined && !isSpellingOf(given, form);
   if (isUnusable || isAmbiguous(probe, given, form)) throw convertedError(field, option);
+  if (option === "equals" && form === undefined && isNulledBlank(probe, given)) {
+    const detail = `\`${field}\` stores a blank text as null, which also selects every key without the field; handle a blank before the query, or ask for null`;
+    throw badArgument(detail, option);
+  }
   if (typeof form !== "bigint") return form;
   const detail = `\`${field}\` is stored as an integer that is too large to compare; store such ids as text`;
   throw badArgument(detail, option);
 }
+
+/** Null is no spelling of a blank, because an empty parameter of a request would then select the keys without the field. */
+const isNulledBlank = (probe: Probe, given: unknown): boolean =>
+  typeof given === "string" && given.trim() === "" && probe.write(given) === null;
 
 function convertedError(field: string, option: string): KvError {
   const advice = "query by the stored form, through the same index of kv.typed(json(), prefix)";
@@ -135,7 +143,7 @@ const pathOf = (field: string): Path => field.replace("[]", ".[]").split(".");
 
 /** The fields of an index that do not fit the schema. */
 export interface UnfitFields {
-  /** A field that is an array, but lacks `[]`. An index would have null for it in every key. */
+  /** A field, or the start of its path, that is an array but lacks `[]`. An index would have null for it in every key. */
   readonly bareArray?: string | undefined;
   /** The fields that no write through the schema can store. */
   readonly undeclared?: readonly string[];
@@ -144,8 +152,11 @@ export interface UnfitFields {
 export function unfitFieldsOf(codec: Codec<unknown>, fields: readonly string[]): UnfitFields {
   const schema = jsonArgumentsOf(codec)?.schema;
   if (!isSchema(schema)) return {};
+  const starts = fields.flatMap((field) =>
+    field.split(".").map((_, at, names) => names.slice(0, at + 1).join(".")),
+  );
   return {
-    bareArray: fields.find((field) => schemasAt(schema, [...pathOf(field), "[]"])?.length),
+    bareArray: starts.find((start) => schemasAt(schema, [...pathOf(start), "[]"])?.length),
     undeclared: fields.filter((field) => schemasAt(schema, pathOf(field))?.length === 0),
   };
 }

@@ -8,13 +8,22 @@ export interface SchemaParts {
   /** Whether the schema also keeps fields that are not in `fields`. */
   readonly isOpen?: boolean | undefined;
   readonly element?: StandardSchema | undefined;
+  /** Whether its values are texts, numbers or the like, which have no parts. */
+  readonly isScalar?: boolean | undefined;
   /** The branches of a union, or the one schema within `optional`, `default` and the like. */
   readonly options?: readonly StandardSchema[] | undefined;
   /** Whether the schema may change its parts after their own schemas have run. */
   readonly rewrites?: boolean | undefined;
 }
 
+/** The names of such types in Zod and Valibot, in lower case. */
+const scalarTypes = new Set([
+  ...["string", "number", "bigint", "boolean", "date", "null", "undefined"],
+  ...["literal", "template_literal", "enum", "nativeenum", "picklist"],
+]);
+
 interface ZodDefinition {
+  readonly type: string;
   readonly shape?: SchemaParts["fields"];
   readonly catchall?: { readonly _zod: { readonly def: { readonly type: string } } };
   readonly element?: StandardSchema;
@@ -41,11 +50,12 @@ interface ZodSchema {
 
 function partsOfZod(schema: ZodSchema): SchemaParts {
   if (schema._zod === undefined) return partsOfZod3(schema._def);
-  const { shape, catchall, element, options, innerType, getter, checks } = schema._zod.def;
+  const { type, shape, catchall, element, options, innerType, getter, checks } = schema._zod.def;
   const inner = innerType ?? getter?.();
   const isOpen = catchall !== undefined && catchall._zod.def.type !== "never";
-  const rewrites = checks?.some((each) => each._zod.def.check === "overwrite");
-  return { fields: shape, isOpen, element, options: inner ? [inner] : options, rewrites };
+  const isScalar = scalarTypes.has(type);
+  const rewrites = !isScalar && checks?.some((each) => each._zod.def.check === "overwrite");
+  return { fields: shape, isOpen, element, isScalar, options: inner ? [inner] : options, rewrites };
 }
 
 function partsOfZod3(definition: Zod3Definition): SchemaParts {
@@ -55,6 +65,7 @@ function partsOfZod3(definition: Zod3Definition): SchemaParts {
     fields: shape?.(),
     isOpen: unknownKeys === "passthrough" || catchall?._def.typeName !== "ZodNever",
     element: typeName === "ZodArray" ? type : undefined,
+    isScalar: scalarTypes.has(typeName.replace("Zod", "").toLowerCase()),
     options: inner ? [inner] : options,
   };
 }
@@ -71,6 +82,7 @@ const partsOfValibot = ({ type, entries, item, wrapped, options, pipe }: Valibot
   fields: entries,
   isOpen: type !== "object" && type !== "strict_object",
   element: item,
+  isScalar: scalarTypes.has(type),
   // The `options` of an enum are values.
   options: wrapped ? [wrapped] : type === "union" || type === "variant" ? options : undefined,
   rewrites: pipe?.slice(1).some(({ kind }) => kind === "transformation" || kind === "schema"),
@@ -79,6 +91,7 @@ const partsOfValibot = ({ type, entries, item, wrapped, options, pipe }: Valibot
 interface ArkSchema extends StandardSchema {
   readonly props: readonly { readonly key: PropertyKey; readonly value: StandardSchema }[];
   readonly json: { readonly undeclared?: string; readonly index?: unknown };
+  readonly out: ArkSchema;
   extract(definition: string): ArkSchema;
   extends(definition: string): boolean;
   get(index: number): StandardSchema;
@@ -87,7 +100,10 @@ interface ArkSchema extends StandardSchema {
 /** ArkType throws if a schema has no such parts. */
 function partsOfArk(schema: ArkSchema): SchemaParts {
   const object = schema.extract("object");
-  if (object.extends("never")) return {};
+  if (object.extends("never"))
+    return {
+      isScalar: schema.out.extends("string | number | bigint | boolean | null | undefined"),
+    };
   if (object.extends("Array")) return { element: object.get(0) };
   return {
     fields: Object.fromEntries(object.props.map(({ key, value }) => [key, value])),
@@ -103,7 +119,7 @@ const partsByVendor = new Map<string, (schema: never) => SchemaParts>([
 
 const known = new WeakMap<StandardSchema, SchemaParts>();
 
-/** Has no members if the schema has no parts, or if they cannot be known. */
+/** Has no members if the parts cannot be known. */
 export function partsOfSchema(schema: StandardSchema): SchemaParts {
   let parts = known.get(schema);
   if (parts === undefined) {
@@ -123,14 +139,14 @@ export function schemasAt(
 ): StandardSchema[] | null {
   const [name, ...rest] = path;
   if (name === undefined) return [schema];
-  const { fields, isOpen, element, options, rewrites } = partsOfSchema(schema);
+  const { fields, isOpen, element, isScalar, options, rewrites } = partsOfSchema(schema);
   if (rewrites === true) return null;
   if (options !== undefined) {
     const found = options.map((each) => schemasAt(each, path));
     return found.includes(null) ? null : (found.flat() as StandardSchema[]);
   }
   if (name === "[]") return element === undefined ? null : schemasAt(element, rest);
-  if (fields === undefined) return null;
+  if (fields === undefined) return isScalar === true || element !== undefined ? [] : null;
   if (Object.hasOwn(fields, name)) return schemasAt(fields[name] as StandardSchema, rest);
   return isOpen === true ? null : [];
 }

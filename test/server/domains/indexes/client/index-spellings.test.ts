@@ -279,6 +279,54 @@ story("a new index of an array needs its brackets", async (kv) => {
   for (const field of ["tags[]", "to"]) await indexOf(kv, Post, field);
 });
 
+story("a path leads neither through an array without brackets, nor into a text", async (kv) => {
+  const line = z.object({ sku: lower });
+  for (const typing of [
+    z.object({ o: z.array(line).optional(), a: z.string().nullable(), n: z.number() }),
+    mini.object({ o: mini.array(line), a: mini.enum(["x"]), n: mini.number() }),
+    z3.object({ o: z3.array(z3.object({ sku: z3.string() })), a: z3.string(), n: z3.number() }),
+    v.object({ o: v.array(v.object({ sku: v.string() })), a: v.string(), n: v.number() }),
+    type({ o: type({ sku: "string" }).array(), a: "string | null", n: "number" }),
+  ]) {
+    assert.match((await kvErrorOf(indexOf(kv, typing, "o.sku"))).message, "use o[]");
+    for (const field of ["o.length", "a.length", "n.x", "o[].sku.length"])
+      assert.is((await kvErrorOf(indexOf(kv, typing, field))).field, "fields", field);
+  }
+  for (const typing of [
+    ...[line.or(z.array(line)), line.or(lower), z.unknown(), z.record(lower, lower)].map((o) =>
+      z.object({ o }),
+    ),
+    z.object({ o: z.string().transform((sku) => ({ sku })) }),
+    v.object({ o: v.pipe(v.string(), v.parseJson()) }),
+    type({ o: "unknown" }),
+    type({ o: "string.json.parse" }),
+  ])
+    await (await indexOf(kv, typing, "o.sku")).index.drop();
+});
+
+story("a blank that is stored as null is rejected in an equality", async (kv) => {
+  const a = z
+    .string()
+    .transform((text) => text.trim() || null)
+    .nullable();
+  for (const typing of [z.object({ a }), opaque(z.object({ a }))])
+    for (const unique of [false, true]) {
+      const { store, index } = await indexOf(kv, typing, "a", unique);
+      await store.put("ada", { a: "ada" });
+      await store.put("blank", { a: "" });
+      for (const blank of ["", " "]) {
+        const { code, message } = await kvErrorOf(index.count({ equals: [blank] }));
+        assert.is(code, "bad_request");
+        assert.match(message, "ask for null");
+      }
+      assert.equal(await index.keys({ equals: [null] }).toArray(), ["blank"]);
+      assert.equal(await index.keys({ startsWith: "" }).toArray(), ["ada"]);
+    }
+  const { store, index } = await indexOf(kv, z.object({ b: lower.nullable() }), "b");
+  await store.put("kept", { b: "" });
+  assert.equal(await index.keys({ equals: [""] }).toArray(), ["kept"]);
+});
+
 story("a new index needs a field that the schema or a stored value has", async (kv) => {
   const closed = [
     ...["Zod", "Zod Mini", "Zod 3", "Valibot", "a union"].map((name) => typings[name]),
