@@ -17,6 +17,9 @@
  *
  * A part that awaits something before it reads has the context of a helper. So if it only reads, it can hide a race of two others.
  *
+ * Only calls are visible. Parts that share one cached read look like `get, put, put`, and a put from an older value looks like a
+ * put from the newest read. A put marks no context, because the caller of a helper that puts would then look like a parallel part.
+ *
  * A delete counts as a put, except after another delete.
  */
 
@@ -119,7 +122,7 @@ export class TxOverwrites {
       return each.op !== "put" || isShared;
     });
     if (undone === undefined) return;
-    const detail = `this \`${op}\` of ${JSON.stringify(key)} would undo an earlier \`${undone.op}\`, because it may stem from a read before that write; change the key once, or read it again through \`tx\` after each put, and never in parallel`;
+    const detail = `this \`${op}\` of ${JSON.stringify(key)} would undo an earlier \`${undone.op}\`, because it may stem from a read before that write; put the key once, with its final value, or read it again before each put: await \`tx.get\` in the function that puts, not in a helper or a cache, and run no parts in parallel`;
     throw new KvError("bad_request", detail, { field: "key", key, outcome: "not_applied" });
   }
 

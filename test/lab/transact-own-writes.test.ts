@@ -46,6 +46,33 @@ async function assertRefused(call: Promise<unknown>, message: RegExp): Promise<v
   assert.match(error.message, message);
 }
 
+story("the advice of a rejected put works after a cache, and after a prefetch", async (lab) => {
+  const n = numbersOf(lab.kv);
+  const direct = async (tx: Tx) => (await tx.get(n, "a")) ?? NaN;
+  const late = (tx: Tx) => lab.sleep(1).then(() => direct(tx));
+  const programs = [
+    { begin: direct, read: direct, caches: true },
+    { begin: (tx: Tx) => Promise.all([late(tx), late(tx)]), read: late, caches: false },
+  ];
+  for (const { begin, read, caches } of programs) {
+    const run = (act: Act) => lab.kv.transact(async (tx) => (await begin(tx), act(tx)));
+    await n.put("a", 0);
+    const rejected = run(async (tx) => {
+      let value: number | undefined;
+      for (let at = 0; at < 3; at++) {
+        if (!caches || value === undefined) value = await read(tx);
+        tx.put(n, "a", ++value);
+      }
+    });
+    await assertRefused(rejected, /put the key once.*`tx.get` in the function that puts/);
+    await run(async (tx) => tx.put(n, "a", (await read(tx)) + 3));
+    await run(async (tx) => {
+      for (let at = 0; at < 3; at++) tx.put(n, "a", ((await tx.get(n, "a")) ?? NaN) + 1);
+    });
+    assert.is(await valueAt(lab.kv, "a"), 6);
+  }
+});
+
 for (const [name, way] of Object.entries(ways)) {
   story(`in a ${name}, two parts cannot overwrite each other`, async (lab) => {
     const n = numbersOf(lab.kv);
