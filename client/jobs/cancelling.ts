@@ -7,7 +7,7 @@ import type { QueueRequests } from "./queue-requests.ts";
 export interface JobCancelOptions extends CallOptions {
   /** Also cancels a job that a worker has. The job can neither commit nor return, and `job.signal` aborts within a second. */
   readonly running?: boolean;
-  /** Also frees the id of a job that has finished, and deletes its result. */
+  /** Also frees the id of a job that has finished, and deletes its result and all records of the id. */
   readonly finished?: boolean;
   /** With false, the children of the job continue. Default: its unfinished children are cancelled, even running ones, and so are theirs. */
   readonly children?: boolean;

@@ -22,6 +22,13 @@ export interface QueueStatus {
   readonly concurrency?: number;
   /** The part of `due` that waits for earlier jobs of a group. Missing if it is 0. */
   readonly waitingInGroups?: number;
+  /** The records of ended jobs. `oldestAt` is the end of the oldest job. Missing if the queue has neither records nor settings for them. */
+  readonly records?: {
+    readonly all: boolean;
+    readonly bytes: number;
+    readonly bytesMax: number;
+    readonly oldestAt?: Date;
+  };
 }
 
 /** All workers together take at most `max` jobs in any period of the length `per`. */
@@ -50,6 +57,19 @@ export async function fetchStatus(requests: QueueRequests): Promise<QueueStatus>
     limit,
     ...(concurrency !== undefined && { concurrency }),
     ...(waitingInGroups !== undefined && { waitingInGroups }),
+    ...(json["records"] !== undefined && { records: recordsIn(json["records"]) }),
+  };
+}
+
+type RecordStatus = NonNullable<QueueStatus["records"]>;
+
+function recordsIn(json: unknown): RecordStatus {
+  const { all, bytes, bytesMax, oldestAtMs } = json as RecordStatus & { oldestAtMs?: number };
+  return {
+    all,
+    bytes,
+    bytesMax,
+    ...(oldestAtMs !== undefined && { oldestAt: new Date(oldestAtMs) }),
   };
 }
 

@@ -27,7 +27,7 @@ export function jobIdText(id: JobId, outcome?: "not_applied", field = "id"): str
   throw badArgument(`\`${field}\` is a string or a number, such as "order-41"`, field, { outcome });
 }
 
-function wallMsOf(at: Date | number, field: string): number {
+export function wallMsOf(at: Date | number, field: string): number {
   // The `Date` of another realm is no instance of this one.
   const ms = typeof at === "number" ? at : (at as Partial<Date>).getTime?.();
   // The nodes reject a small number, which may be seconds. An early `Date` is only a time that has passed.

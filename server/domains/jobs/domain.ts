@@ -15,15 +15,18 @@ import { operationsById, orphanSlices, rejectionsById } from "./operations-by-id
 import { jobQuota } from "./quota.ts";
 import { jobTranslation } from "./routes/transaction-jobs.ts";
 import { jobCondition } from "./store/requested-jobs.ts";
+import { recapRows } from "./recap-rows.ts";
+import { recapOperations } from "./state/recap-operations.ts";
+import { recapSlices } from "./store/recap-slices.ts";
 
 export const jobs: Domain = {
   name: "jobs",
   quota: jobQuota,
-  rows: jobRows,
+  rows: [...jobRows, ...recapRows],
   isReadOften: isPageOfSteps,
   refusalOfList: refusalOfEarlierExport,
   needs: jobHints,
-  operations: { ...jobOperations, ...operationsById },
+  operations: { ...jobOperations, ...operationsById, ...recapOperations },
   rejections: { ...jobRejections, ...rejectionsById },
   transactionRule: jobTransactionRule,
   keyGuard: jobKeyGuard,
@@ -33,7 +36,7 @@ export const jobs: Domain = {
   keyspaceDeclarations: jobDeclarations,
   rules: { jobs: jobRules },
   layer: jobLayer,
-  slices: [orphanSlices, migrationSlices, partSlices],
+  slices: [orphanSlices, migrationSlices, partSlices, ...recapSlices],
   view: jobReads,
   pastView: pastJobs,
 };

@@ -47,11 +47,14 @@ const onQueue = {
   keys: keysOfQueue,
   mostBytes: addsNothing,
 };
+/** A job keeps the times of its add, its takes and its end (`state/job-past.ts`). */
+const timed = { timeOfDaySince: "queue-parts" } as const;
 const writing = (prefix: string): Right => ({ action: "write", prefix });
 
 export const jobOperations: LogOperations<AnyJobOperation> = {
   putJob: {
     ...rehearsedJob,
+    ...timed,
     forms: putJobForms,
     result: { code: 20, fields: { token: tokenCodec, isAdded: flag } },
     run: runOnJobs,
@@ -72,6 +75,7 @@ export const jobOperations: LogOperations<AnyJobOperation> = {
   },
   nextJobs: {
     ...onQueue,
+    ...timed,
     forms: [
       {
         code: 23,
@@ -94,6 +98,7 @@ export const jobOperations: LogOperations<AnyJobOperation> = {
   },
   finishJob: {
     ...onQueue,
+    ...timed,
     forms: [{ code: 25, fields: { ...ofJob, result: contentCodec } }],
     result: { code: 21, fields: {} },
     run: runOnJobs,
@@ -109,6 +114,7 @@ export const jobOperations: LogOperations<AnyJobOperation> = {
   },
   cancelJob: {
     ...onQueue,
+    ...timed,
     forms: [
       { code: 32, when: ({ haltMs }) => haltMs === undefined, fields: ofJob },
       { code: 38, fields: { ...ofJob, haltMs: date } },

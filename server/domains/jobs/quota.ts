@@ -18,6 +18,7 @@ import { isRefill } from "./state/job-record.ts";
 import { dueKey, jobOfKey, jobValueKey } from "./state/job-rows.ts";
 import { JobView, stateRowOf } from "./state/job-view.ts";
 import { QueueParts } from "./state/queue-parts.ts";
+import { sheddableBytes } from "./state/recap-sheets.ts";
 
 export const jobQuota: QuotaRules = {
   ofOperations({ rows, done }) {
@@ -28,6 +29,8 @@ export const jobQuota: QuotaRules = {
     if (ops.has("appendStep") && !ops.has("putJob")) return "neutral";
     if (ops.has("signalById") && done.every(({ op }) => op === "signalById" || op === "cancelById"))
       return "neutral";
+    // A lower bound frees space.
+    if (ops.has("setRecaps")) return "upkeep";
     // An export may precede the deletion that frees space.
     return ops.has("keepJobHistory") ? "neutral" : null;
   },
@@ -43,6 +46,7 @@ export const jobQuota: QuotaRules = {
   ofReplacement: ({ removedKeys }) => (removedKeys.some(isStateKey) ? "upkeep" : null),
   exchangesRows: (done) => done.length === 1 && done[0]?.op === "nextJobs",
   contentBytes: (row) => (isStateKey(row.key) ? stateBytes(row) : null),
+  sheddableBytes,
   trialLayer: (rows, rules) => new TriedJobs(rows, rules),
 };
 

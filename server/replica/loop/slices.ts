@@ -32,6 +32,8 @@ export interface SliceKind {
   readonly isDue: (rows: RowReader) => boolean;
   /** The slices go on while space is short. Default: they pause. */
   readonly freesSpace?: boolean;
+  /** The slices remove data that is kept only while there is space. A wave has one, because only a flush shows its effect. Default: false. */
+  readonly isOnlyForSpace?: boolean;
   /** No request waits for the work, so it gets less time. Default: false. */
   readonly canWait?: boolean;
   /** Lines for the node's log, when the work begins and when it is complete. */
@@ -106,6 +108,7 @@ export class Slices {
   }
 
   tick(): void {
+    this.#options.quota.weigh();
     if (this.#inFlight > 0) return;
     const { machine, nowMs } = this.#options;
     const due = this.#due();
@@ -118,7 +121,10 @@ export class Slices {
       this.#pace.entriesForWriters(added) +
       this.#pace.entriesForBacklog(nowMs(), this.#shareOf(due));
     this.isPausing = count === 0;
-    for (const slice of due) for (let nth = 0; nth < count; nth++) this.#propose(slice);
+    for (const slice of due) {
+      const own = slice.isOnlyForSpace === true ? Math.min(1, count) : count;
+      for (let nth = 0; nth < own; nth++) this.#propose(slice);
+    }
   }
 
   #log(due: readonly Slice[]): void {
@@ -142,8 +148,8 @@ export class Slices {
     if (raft.role.kind !== "leader" || raft.role.transfer !== null) return [];
     const isShort = (groupSpace.shortage ?? quota.shortage) !== null;
     return kinds().filter(
-      ({ freesSpace = false, isAllowed, isDue }) =>
-        (freesSpace || !isShort) &&
+      ({ freesSpace = false, isOnlyForSpace = false, isAllowed, isDue }) =>
+        (isShort ? freesSpace : !isOnlyForSpace || quota.isExceeded) &&
         isAllowed?.(machine.applied.configuration) !== false &&
         machine.readRows(isDue),
     );

@@ -209,6 +209,7 @@ export class WriteRouter {
       else found.push({ reason, shortage });
     };
     note("noSpace", groupSpace.shortage);
+    quota.weigh();
     note("overQuota", quota.shortage);
     return found;
   }

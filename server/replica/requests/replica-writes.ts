@@ -28,8 +28,10 @@ import type { Fetching } from "../../state/port/prefetch.ts";
 import type { ReplicaSlot, SlotOptions } from "./replica-slot.ts";
 import type { ReplicaReads } from "./replica-reads.ts";
 import type { MachineNumber } from "../../state/commands/command-header.ts";
+import { isActive } from "../../state/features/known-features.ts";
+import { withTimeStamps, type StampSource } from "./time-stamps.ts";
 
-export interface WritesOptions extends Pick<SlotOptions, "limits"> {
+export interface WritesOptions extends Pick<SlotOptions, "clock" | "limits"> {
   /** The nodes whose disks stop the writes. Default: a rejection names no node. */
   readonly lowDisks?: () => Promise<readonly NodeId[]>;
 }
@@ -51,6 +53,14 @@ export class ReplicaWrites {
   /** Writes that wait for the rows of their results, and the writes after them. */
   readonly #heldWrites: FetchQueue = new FetchQueue(() => this.#heldWrites.runReady());
   readonly #timeOfDay = (): number | null => this.#slot.replica?.conditions.timeOfDayMs() ?? null;
+  readonly #stamps: StampSource = {
+    hasFeature: (feature) =>
+      isActive(this.#slot.replica?.configurations.committed ?? null, feature),
+    wallMs: () => {
+      const ownMs = this.#options.clock.wallMs();
+      return this.#slot.replica?.conditions.agreedWallMs(ownMs) ?? ownMs;
+    },
+  };
 
   constructor({ slot, reads, responses }: WritesParts, options: WritesOptions) {
     this.#slot = slot;
@@ -105,8 +115,10 @@ export class ReplicaWrites {
     command: PlainCommand,
     options: WriteOptions,
   ): Promise<Answer | Failure> {
-    const encode = (): Uint8Array =>
-      encodeCommand(withPassedDates(commandForLog(command, options), this.#timeOfDay));
+    const encode = (): Uint8Array => {
+      const marked = withPassedDates(commandForLog(command, options), this.#timeOfDay);
+      return encodeCommand(withTimeStamps(marked, this.#stamps));
+    };
     return this.#writeBytes({ encode, options, machineNumber: undefined, answerOf });
   }
 

@@ -1,6 +1,7 @@
 /**
  * Encodes transactions: `[3, [condition…], [operation…], [operation…]]`. Each condition and each operation
  * is a code, followed by its fields in a fixed order. The domains declare the operations (`operation-codec.ts`).
+ * A transaction with `wallMs` has nil and that time before its lists.
  *
  * A later version that adds a condition or an operation must use the next code. At a code that this version
  * does not know, the node stops (`server/state/features/newer-entry.ts`).
@@ -17,6 +18,7 @@ import {
   type TransactionCommand,
 } from "./transaction.ts";
 import { formTables } from "./operation-codec.ts";
+import { dateMsMax } from "./dates.ts";
 
 export const transactionCode = 3;
 
@@ -58,8 +60,9 @@ export function transactionBytes({ conditions, then, otherwise }: TransactionCom
 
 export function writeTransactionLists(
   writer: Writer,
-  { conditions, then, otherwise }: TransactionCommand,
+  { conditions, then, otherwise, wallMs }: TransactionCommand,
 ): void {
+  if (wallMs !== undefined) writer.countOrNil(null).count(wallMs);
   writer.array(conditions.length);
   for (const condition of conditions) writeCondition(writer, condition);
   const { operations } = formTables();
@@ -102,11 +105,14 @@ export function readTransaction(reader: Reader): TransactionCommand | null {
 
 /** The result is valid unless the reader has failed. */
 export function readTransactionLists(reader: Reader): TransactionCommand {
+  const wallMs = reader.skipNil() ? reader.count(dateMsMax) : undefined;
   const conditions = reader.list(conditionsMax, readCondition);
   const { operations } = formTables();
   const then = reader.list(operationsMax, operations.read);
   const otherwise = reader.list(operationsMax, operations.read);
-  return { op: "transaction", conditions, then, otherwise };
+  return wallMs === undefined
+    ? { op: "transaction", conditions, then, otherwise }
+    : { op: "transaction", conditions, then, otherwise, wallMs };
 }
 
 function readCondition(reader: Reader): TransactionCondition | null {

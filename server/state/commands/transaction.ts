@@ -154,6 +154,8 @@ export interface TransactionCommand {
   readonly then: readonly TransactionOperation[];
   /** Operations to run if a condition does not hold. */
   readonly otherwise: readonly TransactionOperation[];
+  /** The time of day, as the node that has got the request knows it. Only set if an operation has `timeOfDaySince`. */
+  readonly wallMs?: number;
 }
 
 /** A transaction that runs `operation` if all conditions hold, and otherwise `instead` if it is given. */

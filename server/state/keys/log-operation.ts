@@ -54,6 +54,8 @@ export interface LogOperation<T, Own> extends EncodedOperation<T, Own>, WorkNeed
   readonly needsFeature?: (operation: T) => NeededFeature | null;
   /** The operation to write while that feature is not in force. Null if it would have another effect on these rows. */
   readonly withoutFeature?: (operation: T, rows: RowReader) => T | null;
+  /** It reads `run.wallMs`. Nodes give its transaction that time once this feature is in force. */
+  readonly timeOfDaySince?: Feature;
   /** It can fail only before its first change. So it needs no overlay if it is the only write of its transaction. */
   readonly failsEarly?: boolean;
   /** It cannot fail. A transaction needs no overlay if all its operations are of this kind, and pass this test. */

@@ -31,6 +31,8 @@ export class TransactionRun {
   readonly results: TransactionOperationResult[] = [];
   /** The conditions that hold. It is empty if `otherwise` runs. */
   conditions: readonly TransactionCondition[] = noConditions;
+  /** The time of day of the transaction, if it has one. */
+  wallMs: number | undefined = undefined;
   /** The operation that its declaration has run last. */
   previous: TransactionOperation | null = null;
   /** The numbers of rows that ranges may still delete and read. */

@@ -1,6 +1,6 @@
 /**
  * `npm run bench -- jobs`: the jobs that one program on Node.js adds and does in a second, with three nodes of kv, and with
- * BullMQ on one redis that syncs every write. Both delete a job when it is done.
+ * BullMQ on one redis that syncs every write. Both delete a job when it is done, except in the cases of `--keep-all`.
  *
  *     mkdir /tmp/clients && npm install --prefix /tmp/clients bullmq ioredis
  *     npm run bench -- jobs --packages /tmp/clients --redis /opt/redis/redis-server
@@ -38,6 +38,8 @@ const { values: flags } = parseArgs({
     concurrency: { type: "string", default: "1,64" },
     /** Numbers of groups, such as 1,200. Each is a further case for each build. */
     groups: { type: "string" },
+    /** Adds two cases that keep every job: this build with `all: true`, and BullMQ with its default. */
+    "keep-all": { type: "boolean", default: false },
     /** A number of jobs that sleep in another queue. It is a further case for this build, on nodes of its own. */
     sleeping: { type: "string" },
     /** The jobs in a second for the time from `add` to the handler. 0 leaves that case out. */
@@ -159,8 +161,13 @@ const besideSleeping =
     ? []
     : await startKv("kv, sleeping jobs", { executable: kvExecutable });
 for (const each of besideSleeping.slice(0, 1)) await addSleepingJobs(each, Number(flags.sleeping));
+const keeping = (subjects: readonly Subject[]): Subject[] =>
+  subjects
+    .slice(0, flags["keep-all"] ? 1 : 0)
+    .map((each) => ({ ...each, name: `${each.name}, keeps all`, keepsAll: true }));
 const builds = [
   ...own,
+  ...keeping(own),
   ...besideSleeping,
   ...(other === undefined ? [] : await startKv("other", { executable: other, client })),
 ];
@@ -170,7 +177,8 @@ for (const each of builds)
     seconds:
       Number(flags["warm-up"]) / builds.filter(({ ports }) => ports[0] === each.ports[0]).length,
   });
-const all: readonly Subject[] = [...builds, { name: "BullMQ", store: "BullMQ", ...redis }];
+const bull: Subject = { name: "BullMQ", store: "BullMQ", ...redis };
+const all: readonly Subject[] = [...builds, ...keeping([bull]), bull];
 for (const disk of disks) await disk.setSpeed({ ...fullSpeed, writeUs: 1_000 * syncMs });
 
 const rows = [

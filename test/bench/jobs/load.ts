@@ -18,6 +18,8 @@ export interface JobLoad {
   readonly packages: string;
   /** The jobs of kv take turns among this number of groups. */
   readonly groups?: number | undefined;
+  /** The store keeps every job that is done. */
+  readonly keepsAll?: boolean;
   /** The `client/client.ts` of another version. */
   readonly client?: string | undefined;
   readonly access?: Access | undefined;
@@ -76,6 +78,7 @@ async function kvQueue(): Promise<MeasuredQueue> {
   const hosts = ports.map((port) => originAt(port, access));
   const { groups } = given;
   const jobs = connect(hosts, kvLogin(access)).jobs(name);
+  if (given.keepsAll === true) await jobs.records({ all: true, bytes: "100GB" });
   let count = 0;
   return {
     add: (each) => jobs.add(JSON.stringify(each), groups ? { group: count++ % groups } : undefined),
@@ -94,7 +97,15 @@ async function kvQueue(): Promise<MeasuredQueue> {
 function bullQueue(): MeasuredQueue {
   const { Queue, Worker } = load(given.packages, "bullmq") as BullMq;
   const connection = { host: "127.0.0.1", port: ports[0], ...redisLogin(access) };
-  const queue = new Queue(name, { connection, defaultJobOptions: { removeOnComplete: true } });
+  const removeOnComplete = given.keepsAll !== true;
+  const queue = new Queue(name, { connection, defaultJobOptions: { removeOnComplete } });
+  const counted = [
+    "waiting",
+    "active",
+    "delayed",
+    "failed",
+    ...(removeOnComplete ? ["completed"] : []),
+  ];
   return {
     add: (each) => queue.add("job", each),
     work(handler) {
@@ -102,7 +113,7 @@ function bullQueue(): MeasuredQueue {
       const worker = new Worker(name, async (job) => handler(job.data), options);
       return () => worker.close();
     },
-    count: () => queue.getJobCountByTypes("waiting", "active", "delayed", "completed", "failed"),
+    count: () => queue.getJobCountByTypes(...counted),
   };
 }
 

@@ -54,7 +54,7 @@ export const cancelJobOperation = operation({
     running: optionalField(booleanField, "Also cancels a job that a worker has."),
     finished: optionalField(
       booleanField,
-      "Also frees the id of a finished job, and deletes its result.",
+      "Also frees the id of a finished job, and deletes its result and all records of the id.",
     ),
     children: optionalField(
       booleanField,
@@ -66,6 +66,10 @@ export const cancelJobOperation = operation({
     namedObject("CancelledJob", {
       cancelled: v.boolean(),
       revision: natural,
+      erased: optionalField(
+        natural,
+        "The number of deleted records, if there are any. The response to a retry may omit it.",
+      ),
       jobs: optionalField(
         v.array(v.object({ uniqueId: v.string(), state: v.string() })),
         "The cancelled jobs that had `idUntil`. The response to a retry may omit them.",
@@ -82,7 +86,7 @@ export const cancelJobOperation = operation({
     words: ["queue", "id"],
     flags: {
       running: "also cancel a job that a worker has",
-      finished: "also free the id of a finished job, and delete its result",
+      finished: "also free the id of a finished job, and delete its result and its records",
       keepChildren: "let the children of the job continue",
     },
     reply: (answer) =>
@@ -96,10 +100,12 @@ export const cancelJobOperation = operation({
                 )
                 .join("\n") ?? null,
           })
-        : nothing(
-            "not cancelled: the job is taken or has finished, or the id is unknown; see --running and --finished",
-            answer,
-          ),
+        : answer.erased !== undefined
+          ? reply(`deleted ${counted(answer.erased, "record", "records")}`, answer)
+          : nothing(
+              "not cancelled: the job is taken or has finished, or the id is unknown; see --running and --finished",
+              answer,
+            ),
   },
 });
 

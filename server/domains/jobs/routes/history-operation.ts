@@ -15,7 +15,7 @@ import { local } from "../store/queue-lanes.ts";
 /** A client repeats the request at this interval. */
 export const jobHistoryRenewalMs = 60_000;
 
-const prefixField = v.pipe(
+export const prefixField = v.pipe(
   v.string(),
   refusedIf(
     (text) => text !== "" && !isKeyText(text),

@@ -6,6 +6,13 @@ import { reply, type ReplyForms, type Table } from "../../../store/format/reply-
 import { renderKey, renderLine, renderListedValue } from "../../../store/format/terminal-text.ts";
 import { renderTime } from "../../../store/format/time-text.ts";
 import type { JobInfo } from "../store/job-info.ts";
+import { byteSizeText } from "../../../store/format/byte-size.ts";
+import type { JobRecord } from "../store/recap-info.ts";
+import type { RecapStatus } from "../store/recap-lookup.ts";
+
+/** A job, or the record of an ended job. */
+export type ShownJob = Omit<JobInfo, "state"> &
+  Pick<JobRecord, "valueOmitted"> & { readonly state: (JobInfo | JobRecord)["state"] };
 
 interface Content {
   readonly value?: string | undefined;
@@ -32,14 +39,23 @@ export function periodText(ms: number): string {
   return `${ms / size}${unit}`;
 }
 
+export function recordsText({ all, bytes, bytesMax, oldestAtMs }: RecapStatus): string {
+  const facts = [
+    `${byteSizeText(bytes)} of ${byteSizeText(bytesMax)}`,
+    oldestAtMs !== undefined && `since ${dateText(oldestAtMs)}`,
+    all && "of all jobs",
+  ];
+  return facts.filter(Boolean).join(", ");
+}
+
 /** Continues the name of the state. */
-function timeText({ state, dueInMs, endedAtMs }: JobInfo): string {
+function timeText({ state, dueInMs, endedAtMs }: ShownJob): string {
   if (endedAtMs !== undefined) return `at ${dateText(endedAtMs)}`;
   if (dueInMs === undefined) return "";
   return state === "due" ? `for ${renderTime(-dueInMs)}` : `for another ${renderTime(dueInMs)}`;
 }
 
-export const stateText = (job: JobInfo): string => `${job.state} ${timeText(job)}`.trimEnd();
+export const stateText = (job: ShownJob): string => `${job.state} ${timeText(job)}`.trimEnd();
 
 /** One line for each fact that has a text. */
 export function factsReply(
@@ -54,7 +70,7 @@ export function factsReply(
 }
 
 /** Empty for a job without a group. */
-function jobGroupText({ group, groupMax, waitsInGroup, holdsUp }: JobInfo): string {
+function jobGroupText({ group, groupMax, waitsInGroup, holdsUp }: ShownJob): string {
   if (group === undefined) return "";
   const facts = [
     renderKey(group),
@@ -66,14 +82,14 @@ function jobGroupText({ group, groupMax, waitsInGroup, holdsUp }: JobInfo): stri
 }
 
 /** Empty unless the job is suspended. */
-function waitText({ waitsFor, waitingSinceMs = 0 }: JobInfo): string {
+function waitText({ waitsFor, waitingSinceMs = 0 }: ShownJob): string {
   if (waitsFor === undefined) return "";
   const subject =
     waitsFor.map((name) => renderKey(name)).join(", ") || "an earlier job with its id";
   return `for ${subject} since ${dateText(waitingSinceMs)}`;
 }
 
-export const jobFacts = (job: JobInfo) => ({
+export const jobFacts = (job: ShownJob) => ({
   id: renderKey(job.id),
   unique: job.uniqueId ?? "",
   state: stateText(job),
@@ -84,12 +100,29 @@ export const jobFacts = (job: JobInfo) => ({
   schedule: job.schedule === undefined ? "" : renderKey(job.schedule.name),
   error: renderLine(job.error ?? ""),
   detail: renderLine(job.errorDetail?.replaceAll("\n", "; ") ?? ""),
-  value: contentText(job),
+  value: job.valueOmitted === true ? "(above 64 KiB, and not kept)" : contentText(job),
   result: contentText(job.result),
 });
 
+/** The further facts of `job get`. They come last, because scripts read the others. */
+export function pastFacts({
+  addedAtMs,
+  startedAtMs,
+  errors = [],
+}: ShownJob): Record<string, string> {
+  const failures = errors.map(
+    ({ atMs, error }, at) =>
+      [`error ${at + 1}`, `${dateText(atMs)}  ${renderLine(error)}`] as const,
+  );
+  return {
+    added: addedAtMs === undefined ? "" : dateText(addedAtMs),
+    started: startedAtMs === undefined ? "" : dateText(startedAtMs),
+    ...Object.fromEntries(failures),
+  };
+}
+
 /** Scripts read the columns, so the newer columns come last, and are missing if they would be empty. */
-export function jobsTable(jobs: readonly JobInfo[]): Table {
+export function jobsTable(jobs: readonly ShownJob[]): Table {
   const facts = jobs.map((job) => ({ ...jobFacts(job), priority: String(job.priority) }));
   const newer = (["group", "waits"] as const).filter((name) => facts.some((job) => job[name]));
   const header = ["id", "state", "tries", "priority", "value", "error", ...newer] as const;
@@ -97,12 +130,12 @@ export function jobsTable(jobs: readonly JobInfo[]): Table {
 }
 
 /** Empty unless the job has `idUntil`. It is a remark, because scripts read the lines and columns of a list. */
-export const uniqueIdRemark = (job: JobInfo): string[] =>
+export const uniqueIdRemark = (job: ShownJob): string[] =>
   job.uniqueId === undefined
     ? []
     : [`${renderKey(job.id)}, ${stateText(job)}, has the unique id ${job.uniqueId}`];
 
-export function jobLine(job: JobInfo): string {
+export function jobLine(job: ShownJob): string {
   const { id, state, waits, priority, group, value, error } = jobFacts(job);
   const tries = job.attempts === 0 ? "" : counted(job.attempts, "try", "tries");
   const facts = [

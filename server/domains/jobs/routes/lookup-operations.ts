@@ -21,14 +21,16 @@ import { jobStateIn } from "../state/job-state.ts";
 import { linesIn } from "../state/step-pages.ts";
 import { hashOfLink } from "../state/step-records.ts";
 import { readPages, recordsIn } from "../store/stored-steps.ts";
-import { factsReply, limitText } from "./job-text.ts";
+import { factsReply, limitText, recordsText } from "./job-text.ts";
 import { findNewestJob } from "../store/named-jobs.ts";
 import { accessTo, type QueueAccess } from "../store/queue-access.ts";
 import { heldUpBy, listJobs, statusOf } from "../store/queue-survey.ts";
+import { withPasts } from "../store/recap-info.ts";
+import { recapStatusOf } from "../store/recap-lookup.ts";
 
 export const listedJobsMax = 1_000;
 
-export const stateField = v.picklist(listedStates, `one of ${listedStates.join(", ")}`);
+const stateField = v.picklist(listedStates, `one of ${listedStates.join(", ")}`);
 
 export const getJob = operation({
   id: "getJob",
@@ -52,7 +54,11 @@ export const getJob = operation({
     const found = await awaitJobEnd(access, await findNewestJob(access, id), waiting);
     if (!found.ok) return found;
     if (found.job === null) return { ok: true, job: null };
-    const job = infoOf(found.job, id, clocksOf(call.node));
+    const info = infoOf(found.job, id, clocksOf(call.node));
+    const told =
+      found.job.place === "done" ? [] : await withPasts(access, [info], { hasTimes: true });
+    if ("ok" in told) return told;
+    const [job = info] = told;
     const holdsUp = await heldUpBy(access, found.job);
     if (typeof holdsUp !== "number") return holdsUp;
     const parent = await parentOf(access, found.job);
@@ -78,7 +84,13 @@ export const listJobsOperation = operation({
     "One page.",
     namedObject("ListedJobs", { jobs: v.array(jobInfo), next: nextCursor }),
   ),
-  run: (_, { queue, ...page }, call) => listJobs(accessTo(queue, call), page),
+  async run(_, { queue, ...page }, call) {
+    const access = accessTo(queue, call);
+    const listed = await listJobs(access, page);
+    if (!listed.ok) return listed;
+    const jobs = await withPasts(access, listed.jobs, { hasTimes: false });
+    return "ok" in jobs ? jobs : { ...listed, jobs };
+  },
 });
 
 export const queueStatus = operation({
@@ -105,9 +117,24 @@ export const queueStatus = operation({
         natural,
         "The part of `due` that waits for earlier jobs of a group. Missing if it is 0.",
       ),
+      records: optionalField(
+        v.object({
+          all: v.boolean(),
+          bytesMax: natural,
+          bytes: natural,
+          oldestAtMs: v.optional(natural),
+        }),
+        "The settings and the size of the records, and the wall time at which the oldest of their jobs has ended. Missing if the queue has neither records nor such settings.",
+      ),
     }),
   ),
-  run: async (_, { queue }, call) => ({ ...(await statusOf(accessTo(queue, call))), queue }),
+  async run(_, { queue }, call) {
+    const access = accessTo(queue, call);
+    const status = await statusOf(access);
+    if (!status.ok) return status;
+    const recaps = await recapStatusOf(access);
+    return recaps.ok ? { ...status, queue, records: recaps.records } : recaps;
+  },
   command: {
     name: "job status",
     help: "Count the jobs by state, and show the pause and the rate limit",
@@ -126,6 +153,7 @@ export const queueStatus = operation({
         paused: paused ? "yes" : "no",
         limit: limit === null ? "none" : limitText(limit),
         "at once": status.concurrency === undefined ? "" : `at most ${status.concurrency}`,
+        records: status.records === undefined ? "" : recordsText(status.records),
       };
       return factsReply(facts, status);
     },

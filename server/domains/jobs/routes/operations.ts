@@ -42,6 +42,7 @@ import {
   renewJob,
   suspendJob,
 } from "./token-operations.ts";
+import { findRecords, recordOperations } from "./record-operations.ts";
 
 const addedJob = namedObject("AddedJob", {
   token: documented(v.nullable(v.string()), "`null` if the id is taken."),
@@ -179,7 +180,7 @@ const otherPaths = (action: string): PathPrefix => ({
     ok: false,
     code: "not_found",
     detail:
-      "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/add, QUEUE/next, QUEUE/back, QUEUE/job, QUEUE/list, QUEUE/status, QUEUE/retry, QUEUE/delete, QUEUE/pause, QUEUE/resume, QUEUE/limit, QUEUE/concurrency, QUEUE/schedule, QUEUE/schedules, QUEUE/steps, QUEUE/signal, QUEUE/lost, QUEUE/TOKEN, QUEUE/TOKEN/renew, QUEUE/TOKEN/suspend or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
+      "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/add, QUEUE/next, QUEUE/back, QUEUE/job, QUEUE/list, QUEUE/status, QUEUE/retry, QUEUE/records, QUEUE/rerun, QUEUE/delete, QUEUE/pause, QUEUE/resume, QUEUE/limit, QUEUE/concurrency, QUEUE/schedule, QUEUE/schedules, QUEUE/steps, QUEUE/signal, QUEUE/lost, QUEUE/TOKEN, QUEUE/TOKEN/renew, QUEUE/TOKEN/suspend or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
   },
 });
 
@@ -226,11 +227,16 @@ export const jobDeclarations: readonly Declaration[] = [
   stepsCommand,
   signalCommand,
   ...[getSteps, signalJob, getLostTokens, deleteQueue].map(onShardOfQueue),
-  ...[countJobs, ...lookupOperations, ...controlOperations, ...scheduleOperations].map(
-    onShardOfQueue,
-  ),
+  ...[
+    countJobs,
+    ...lookupOperations,
+    ...recordOperations,
+    ...controlOperations,
+    ...scheduleOperations,
+  ].map(onShardOfQueue),
   schedulesCommand,
   keepJobHistory,
+  findRecords,
   ...[finishJob, ...jobBatchOperations].map(onShardOfQueue),
   { ...otherPaths("due"), pattern: "/v1/jobs/:queue{[^/]*}/due/*" },
   { ...otherPaths("take"), pattern: "/v1/jobs/:queue{[^/]*}/take/*" },

@@ -34,6 +34,7 @@ import { partMigrationKey } from "../state/part-migration.ts";
 import { addressOf } from "../../../state/rows/addressed-rows.ts";
 import { afterKey } from "../../../state/commands/key-range.ts";
 import { local } from "../store/queue-lanes.ts";
+import { eraseRecaps } from "../store/recap-erasure.ts";
 
 interface Part {
   readonly prefix: string;
@@ -122,6 +123,9 @@ async function keysOfUsers(
   return keys;
 }
 
+/** Maximum number of entries with which one request erases recaps. */
+const erasuresMax = 8;
+
 const foreignPlace = badRequest(
   "`after` is no key of this queue; use the `after` of the last response",
   "after",
@@ -129,7 +133,8 @@ const foreignPlace = badRequest(
 
 export const deleteQueue = operation({
   id: "deleteQueue",
-  summary: "Deletes the jobs, failed jobs, schedules, results, steps and settings of a queue",
+  summary:
+    "Deletes the jobs, failed jobs, schedules, results, steps, records and settings of a queue",
   description:
     "Repeat the request with the `after` of its response while `more` is true. A job that is added meanwhile may remain.",
   route: "POST /v1/jobs/{queue}/delete",
@@ -188,13 +193,19 @@ export const deleteQueue = operation({
     });
     const schedules = deleted.filter(({ key }) => ofSchedules.has(key)).length || undefined;
     const counts = { deleted: deleted.length, schedules };
+    if (next === undefined) {
+      const erased = await eraseRecaps({ store, node, queue }, { entriesMax: erasuresMax });
+      if (!erased.ok)
+        return partlyApplied(erased, "records of the queue may remain; delete it again");
+      if (erased.more) next = parts.at(-1)?.prefix;
+    }
     return { ok: true, more: next !== undefined, after: next, ...counts, revision };
   },
 });
 
 export const deleteQueueCommand = ownCommand({
   name: "job delete",
-  help: "Delete the queue with all its jobs, schedules, results and settings",
+  help: "Delete the queue with all its jobs, schedules, results, records and settings",
   fields: ofQueue,
   words: ["queue"],
   isWrite: true,

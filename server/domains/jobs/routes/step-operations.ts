@@ -47,6 +47,9 @@ import { accessTo, type QueueAccess } from "../store/queue-access.ts";
 import { valueJsonIn } from "./signal-value.ts";
 import { readPages, recordsIn, stepRecord } from "../store/stored-steps.ts";
 import { tokenOfJob } from "./token-operations.ts";
+import type { CommandStore } from "../../../store/command-store.ts";
+import type { JobRecord } from "../store/recap-info.ts";
+import { newestRecord } from "./record-commands.ts";
 
 /** The id in the keys of the job. Null unless the job waits, runs or has failed. */
 async function unfinishedId(access: QueueAccess, id: string): Promise<string | null | Failure> {
@@ -146,6 +149,21 @@ export const getSteps = operation({
   run: (_, { queue, ...query }, call) => readSteps(accessTo(queue, call), query),
 });
 
+/** The steps of a job, or of its record if the job has ended. */
+async function stepsOfId(
+  store: Pick<CommandStore, "send">,
+  named: { readonly queue: string; readonly id: string },
+  signal: AbortSignal | undefined,
+): Promise<Result<{ answer: v.InferOutput<typeof jobSteps> & Pick<JobRecord, "stepsCut"> }>> {
+  const found = await sendOperation(store, getSteps, named, { signal });
+  if (found.ok || found.code !== unknownJob.code) return found;
+  const kept = await newestRecord(store, named, signal);
+  if (!kept.ok) return kept;
+  if (kept.record === undefined) return found;
+  const { steps: records, endedAtMs: wallMs, stepsCut } = kept.record;
+  return { ok: true, answer: { records, count: records.length, wallMs, stepsCut } };
+}
+
 export const stepsCommand = ownCommand({
   name: "job steps",
   help: "Show the steps of a job, and what it waits for",
@@ -154,7 +172,7 @@ export const stepsCommand = ownCommand({
   words: ["queue", "id"],
   isWrite: false,
   async run(store, { queue, id }, signal) {
-    const found = await sendOperation(store, getSteps, { queue, id }, { signal });
+    const found = await stepsOfId(store, { queue, id }, signal);
     if (!found.ok) return found;
     const { records, wallMs } = found.answer;
     const rows = summariesOf(records, wallMs, dateText).map((step) => [
@@ -167,7 +185,10 @@ export const stepsCommand = ownCommand({
     if (rows.length === 0) return nothing("no steps", found.answer);
     const table = () => ({ header: ["since", "kind", "name", "state", "value"], rows });
     const text = () => rows.map((row) => row.filter(Boolean).join("  ")).join("\n");
-    return reply(text, found.answer, { table });
+    const remark = found.answer.stepsCut
+      ? "the record lacks the steps after the first 64 KiB"
+      : null;
+    return reply(text, found.answer, { table, remark });
   },
 });
 

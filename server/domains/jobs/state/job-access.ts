@@ -4,6 +4,7 @@ import type { Rows, Table } from "../../../state/rows/rows.ts";
 import type { Job } from "./job-record.ts";
 import type { JobReader } from "./stored-jobs.ts";
 import { must } from "../../../base/assert.ts";
+import type { NewRecap, RecapSettings } from "./recaps.ts";
 
 export interface Jobs extends JobReader, Table {
   /** Adds, moves or removes a job. `before` is the job as it is stored. */
@@ -12,6 +13,10 @@ export interface Jobs extends JobReader, Table {
   releaseJobGroups(): readonly string[];
   /** The jobs that the running transaction has removed. Only one with several operations knows them. */
   readonly removed: readonly Job[];
+  /** As they were at the first call in this entry. */
+  recapSettings(queue: string): RecapSettings;
+  /** The entry writes the recap at its end. */
+  keepRecap(recap: NewRecap): void;
   /** Executes a slice of the migration. */
   migrate(): void;
   /** Executes a slice of `part-migration.ts`. */

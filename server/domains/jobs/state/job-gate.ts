@@ -25,7 +25,7 @@ export const usedKey = (queue: string): string => dueKey(queue, "_used");
 
 /** The queue of any of these keys. Null for all other keys. */
 export const queueOfGateRow = (key: string): string | null =>
-  /^(.+)\/due\/_(?:paused|limit|concurrency|used)$/s.exec(key)?.[1] ?? null;
+  /^(.+)\/due\/_(?:paused|limit|concurrency|used|ended)$/s.exec(key)?.[1] ?? null;
 
 export const isGateKey = (key: string): boolean =>
   /\/due\/_(?:paused|limit|concurrency)$/.test(key);

@@ -5,7 +5,7 @@
  * |---|---|---|
  * | `putJob` | nothing, if its id is free | due, delayed, or the lane of its group |
  * | `nextJobs` | due | taken. It first finishes other jobs |
- * | `finishJob` | taken | gone. Its id and its result may be kept |
+ * | `finishJob` | taken | gone. Its id, its result and a recap may be kept |
  * | `cancelJob` | any place | gone, or halted (`halted-parents.ts`) |
  * | `moveJob`: `renew` | taken | taken, with a new lease |
  * | `back` | taken | due after a pause. Without a try left, as `fail` |
@@ -84,11 +84,15 @@ import {
   type PutJobOperation,
 } from "./job-operations.ts";
 import { keyInTheWayOf } from "./key-collisions.ts";
+import { addedPast, takenPast, withError, type JobPast } from "./job-past.ts";
+import { keepRecap } from "./recaps.ts";
 
 /** The rows on which an operation on jobs runs, and the revision of its changes. The operations of a transaction share this object. */
 export interface JobScope {
   readonly rows: Rows;
   readonly revision: Index;
+  /** The time of day. An entry without the feature `queue-parts` has none. */
+  readonly wallMs?: number | undefined;
   /** The operation of the transaction that has run last. */
   readonly previous?: { readonly op: string } | null;
 }
@@ -105,9 +109,9 @@ export function runJobOperation(
     case "nextJobs":
       return nextJobs(scope, operation, rules);
     case "finishJob":
-      return finishJob(scope, operation) ? { op } : rejected("jobLost", null);
+      return finishJob(scope, operation, rules) ? { op } : rejected("jobLost", null);
     case "cancelJob":
-      return { op: "delete", deleted: cancelJob(scope, operation) ? 1 : 0 };
+      return { op: "delete", deleted: cancelJob(scope, operation, rules) ? 1 : 0 };
     case "moveJob":
       return moveJob(scope, operation, rules);
     case "migrateJobs":
@@ -129,7 +133,7 @@ const isIdTaken = (rows: Rows, queue: string, id: string): boolean =>
 
 /** The delay begins at the time of the entry, because the estimates of the nodes differ. */
 function putJob(
-  { rows, revision }: JobScope,
+  { rows, revision, wallMs }: JobScope,
   operation: PutJobOperation,
   rules: RecordRules,
 ): TransactionOperationResult | Failed {
@@ -166,7 +170,9 @@ function putJob(
   }
   const place = { queue, lane, dueMs, ordinal, id };
   const token = tokenOf(place);
-  const job = newJob(place, { token, stateBytes }, operation, { revision });
+  const job = newJob(place, { token, stateBytes, past: addedPast(wallMs) }, operation, {
+    revision,
+  });
   jobs.change(hasOwnId ? null : jobs.find(queue, id, job.key), job);
   if (hasOwnId) rules.dropEarlierProgress(rows, job);
   return { op, token, isAdded: true };
@@ -183,13 +189,16 @@ function inheritSignals({ rows, revision }: JobScope, queue: string, id: string)
     appendLine(rows, endOfPages(rows, queue, id), lineOf(signal), revision);
 }
 
-/** Returns false if no job has the token. A job that no taker has is cancelled, and leaves nothing. */
+/** Returns false if no job has the token. A job that no taker has is cancelled, and keeps no id. */
 function finishJob(
-  { rows, revision }: JobScope,
+  scope: JobScope,
   { queue, token, result }: Omit<FinishJobOperation, "op">,
+  rules: RecordRules,
 ): boolean {
+  const { rows, revision } = scope;
   const job = jobWithToken(rows, queue, token);
   if (job === null) return false;
+  if (rules.hasParts) keepRecap(scope, job, job.state.isTaken !== true);
   jobsIn(rows).change(job, null);
   const { id, state, stateBytes } = job;
   if (state.isTaken !== true) return true;
@@ -209,14 +218,17 @@ function finishJob(
 
 /** Returns false if the queue does not have the job. With a token in the lane of a group, it also returns false once the job was taken. */
 function cancelJob(
-  { rows, revision }: JobScope,
+  scope: JobScope,
   { queue, token, haltMs }: CancelJobOperation,
+  rules: RecordRules,
 ): boolean {
+  const { rows, revision } = scope;
   const jobs = jobsIn(rows);
   const moved = isInJobGroupLane(token) ? null : jobs.find(queue, partsOfToken(token)?.id ?? "");
   const job = moved ?? jobWithToken(rows, queue, token);
   if (job === null) return false;
   const halts = haltMs !== undefined && new StepPages(rows, queue, job.id).namesChildren;
+  if (rules.hasParts && !halts) keepRecap(scope, job, true);
   jobs.change(job, halts ? haltedJob(job, haltMs, revision) : null);
   return true;
 }
@@ -234,7 +246,7 @@ function nextJobs(
 ): NextJobsResult {
   const [{ rows, revision }, { queue, finish, leaseMs }] = [scope, operation];
   const jobs = jobsIn(rows);
-  const finished = finish.map((token) => finishJob(scope, { queue, token, result: null }));
+  const finished = finish.map((token) => finishJob(scope, { queue, token, result: null }, rules));
   // The other sleepers must not pass their groups.
   const wallMs =
     operation.take > 0 && rejoinSleepers(scope, operation) ? -1 : (operation.wallMs ?? -1);
@@ -259,7 +271,7 @@ function nextJobs(
       usedUp.push(job.token);
       continue;
     }
-    const after = takenJob(job, rows.timeMs + leaseMs, revision);
+    const after = takenJob(job, rows.timeMs + leaseMs, scope);
     jobs.change(job, after);
     taken.push(after.token);
     if (isSuspect(job.state)) suspects.push(after.token);
@@ -295,11 +307,21 @@ const isBeforeReleased = (token: string | undefined): boolean =>
   token !== undefined && priorityOf(token) >= 0;
 
 /** A taken job is due again at the end of its lease, so the job of a dead worker needs no timer. */
-function takenJob(job: Job, dueMs: number, revision: Index): Job {
+function takenJob(job: Job, dueMs: number, { revision, wallMs }: JobScope): Job {
   const lane = logLane(priorityOf(job.lane));
   const { state, stateBytes } = takenForms(job.state);
   const token = jobToken(dueMs, job.id, lane);
-  return movedJob(job, { token, lane, dueMs, ordinal: 0, stateBytes, state }, revision);
+  const past = wallMs === undefined ? job.past : takenPast(pastAfterLease(job, wallMs), wallMs);
+  return movedJob(job, { token, lane, dueMs, ordinal: 0, stateBytes, state, past }, revision);
+}
+
+/** Call it for a due job. If it still has a lease, that attempt has failed. */
+const pastAfterLease = ({ past, state, stateBytes }: Job, wallMs: number): JobPast =>
+  state.isTaken === true && isLeased(stateBytes) ? withError(past, wallMs, null) : past;
+
+function pastAfterMove(job: Job, { move: { kind, error }, wallMs }: MoveJobOperation): JobPast {
+  if (error !== undefined) return withError(job.past, wallMs, error);
+  return kind === "expire" ? pastAfterLease(job, wallMs) : job.past;
 }
 
 // ------------------------------------------------------------------ moveJob
@@ -446,8 +468,9 @@ function moveJob(
   const place = placeOf(rows, job.id, to);
   const keepsOutputs = hasFailed && rules.reopensOutputs;
   const state = keepsOutputs ? { ...to.state, outputs: job.state.outputs } : to.state;
-  const stored = { token: tokenOf(place), stateBytes: jobStateBytes(state) };
-  if (to.queue === job.queue) jobs.change(job, jobAt(job, { ...place, state }, revision));
+  const past = rules.hasParts ? pastAfterMove(job, operation) : job.past;
+  const stored = { token: tokenOf(place), stateBytes: jobStateBytes(state), past };
+  if (to.queue === job.queue) jobs.change(job, jobAt(job, { ...place, state, past }, revision));
   else {
     const content = { value: jobs.valueOf(job), contentType: job.contentType };
     jobs.change(job, null);

@@ -8,19 +8,26 @@ import { isRefill, recordKeyOf, refilledJob, type Job, type QueuedJob } from "./
 import type { Jobs } from "./job-access.ts";
 import { stemStart } from "./reused-ids.ts";
 import type { JobReader } from "./stored-jobs.ts";
+import type { NewRecap, RecapSettings } from "./recaps.ts";
 
 export type JobChange = readonly [before: Job | null, after: Job | null];
 
+/** The trial of a write has no table below it. It keeps no recap, so that no recap causes a rejection. */
+type BaseJobs = JobReader & Partial<Pick<Jobs, "recapSettings">>;
+
+const keepsNoRecap: RecapSettings = { all: false, bytes: 0 };
+
 export class JobOverlay implements Jobs {
   readonly changes: JobChange[] = [];
-  readonly #base: JobReader;
+  readonly #base: BaseJobs;
   /** By the key of the record. Null if the job was removed. */
   readonly #jobs = new Map<string, Job | null>();
   /** The changed rows of the transaction. Null if the row was deleted. */
   readonly #rows: ReadonlyMap<string, Row | null>;
   #hasStem = false;
+  #recaps: NewRecap[] | null = null;
 
-  constructor(base: JobReader, rows: ReadonlyMap<string, Row | null> = new Map()) {
+  constructor(base: BaseJobs, rows: ReadonlyMap<string, Row | null> = new Map()) {
     this.#base = base;
     this.#rows = rows;
   }
@@ -99,6 +106,14 @@ export class JobOverlay implements Jobs {
     return [];
   }
 
+  recapSettings(queue: string): RecapSettings {
+    return this.#base.recapSettings?.(queue) ?? keepsNoRecap;
+  }
+
+  keepRecap(recap: NewRecap): void {
+    (this.#recaps ??= []).push(recap);
+  }
+
   migrate(): void {}
 
   migrateParts(): void {}
@@ -109,6 +124,7 @@ export class JobOverlay implements Jobs {
 
   /** Call it after the rows of the transaction are applied, because they may have changed the same jobs through their keys. */
   applyChanges(jobs: Jobs): void {
+    for (const recap of this.#recaps ?? []) jobs.keepRecap(recap);
     for (const [before, after] of this.changes) {
       const { queue, id, token } = must(before ?? after, "a change has a job");
       const stored = jobs.find(queue, id) ?? (before && jobs.withToken(queue, token));

@@ -1,7 +1,7 @@
 /**
  * A job is one hidden row, its *record*. The key is `\0job/QUEUE\0ID`, and the content type is the job's. The value is
  *
- *     TOKEN  line feed  size of the state (4 bytes)  size of the value (4 bytes)  state  value
+ *     TOKEN  line feed  size of the state (4 bytes)  size of the value (4 bytes)  state  value  past (`job-past.ts`)
  *
  * Each move writes the record again. So a value above `inlineBytesMax` has the row `\0job-value/QUEUE\0ID`.
  *
@@ -20,6 +20,7 @@ import {
 } from "./job-rows.ts";
 import type { Row } from "../../../state/commands/row.ts";
 import { jobStateIn } from "./job-state.ts";
+import { noPast, pastBytes, pastIn, writePast, type JobPast } from "./job-past.ts";
 
 /** The name of a queue follows, and then a NUL. */
 export const recordPrefix = "\0job/";
@@ -43,6 +44,8 @@ export interface JobPlace extends Omit<TokenParts, "id"> {
   /** `state` as JSON. */
   readonly stateBytes: Uint8Array;
   readonly state: JobState;
+  /** Default: it does not change. */
+  readonly past?: JobPast;
 }
 
 export interface Job extends QueuedJob, JobPlace {
@@ -56,6 +59,7 @@ export interface Job extends QueuedJob, JobPlace {
   readonly createRevision: Index;
   /** The job is still stored as keys. */
   readonly isKeys: boolean;
+  readonly past: JobPast;
 }
 
 /** The job after a move, as a record. Every job is made here or in `newJob`, so that all have one shape. */
@@ -75,6 +79,7 @@ export const movedJob = (job: Job, to: JobPlace, revision: Index): Job => ({
   revision,
   createRevision: job.isKeys ? revision : job.createRevision,
   isKeys: false,
+  past: to.past ?? job.past,
 });
 
 /** The job at another place of its queue, with another state. */
@@ -99,7 +104,7 @@ type JobContent = Pick<Row, "value" | "contentType">;
 
 export const newJob = (
   { queue, id, lane, dueMs, ordinal }: QueuedJob,
-  { token, stateBytes }: Pick<JobPlace, "token" | "stateBytes">,
+  { token, stateBytes, past = noPast }: Pick<JobPlace, "token" | "stateBytes" | "past">,
   { value, contentType }: JobContent,
   { revision, key = recordKeyOf(queue, id) }: { readonly revision: Index; readonly key?: string },
 ): Job => ({
@@ -118,6 +123,7 @@ export const newJob = (
   revision,
   createRevision: revision,
   isKeys: false,
+  past,
 });
 
 const lineFeed = 10;
@@ -127,10 +133,13 @@ const sizesBytes = 8;
 const written = new WeakMap<Uint8Array, Job>();
 
 export function encodeRecord(job: Job): Uint8Array {
-  const { token, stateBytes, valueBytes } = job;
+  const { token, stateBytes, valueBytes, past } = job;
   const inline = valueBytes > inlineBytesMax ? null : must(job.value, "a small value is at hand");
   const stateAt = token.length + 1 + sizesBytes;
-  const bytes = new Uint8Array(stateAt + stateBytes.length + (inline?.length ?? 0));
+  const bytes = new Uint8Array(
+    stateAt + stateBytes.length + (inline?.length ?? 0) + pastBytes(past),
+  );
+  writePast(bytes, past);
   // A token is ASCII, and a call of the runtime costs more than these loops.
   for (let at = 0; at < token.length; at++) bytes[at] = token.charCodeAt(at);
   bytes[token.length] = lineFeed;
@@ -165,8 +174,10 @@ export function jobInRecord(queue: string, row: Row): Job | null {
   const valueAt = stateAt + bytes.readUInt32LE(stateAt - 8);
   const valueBytes = bytes.readUInt32LE(stateAt - 4);
   const stateBytes = row.value.subarray(stateAt, valueAt);
-  const content = { value: row.value.subarray(valueAt), contentType: row.contentType };
-  const job = newJob({ queue, ...parts }, { token, stateBytes }, content, row);
+  const pastAt = valueAt + (valueBytes > inlineBytesMax ? 0 : valueBytes);
+  const content = { value: row.value.subarray(valueAt, pastAt), contentType: row.contentType };
+  const past = pastAt < bytes.length ? pastIn(row.value.subarray(pastAt)) : noPast;
+  const job = newJob({ queue, ...parts }, { token, stateBytes, past }, content, row);
   const value = valueBytes > inlineBytesMax ? null : job.value;
   return { ...job, value, valueBytes, createRevision: row.createRevision };
 }

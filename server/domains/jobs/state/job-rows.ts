@@ -11,6 +11,7 @@
  * | `QUEUE/job/ID.parent` | the last state of a finished child whose result may still come (`late-ends.ts`) |
  * | `QUEUE/job/ID.steps000` | the first records of its steps (`step-pages.ts`) |
  * | `QUEUE/due/_paused`, `_limit`, `_used`, `_concurrency` | the pause and the limits of the queue (`job-gate.ts`) |
+ * | `QUEUE/due/_ended` | which ended jobs leave a recap, and the space for recaps (`recaps.ts`) |
  *
  * TIME is the log time from which a program may take the job. The first row is due first. A job that is taken moves to
  * the end of its lease, so it is due again if its taker dies. `TIME-ID` is the *token* of the job: it changes whenever
@@ -267,7 +268,7 @@ export function jobOfValueKey(key: string): { readonly queue: string; readonly i
 }
 
 const ownKeyEnd =
-  /.\/(?:job\/[\w-]{1,64}\.(?:done|result|parent|steps\d{3})|due\/_(?:paused|limit|concurrency|used))$/s;
+  /.\/(?:job\/[\w-]{1,64}\.(?:done|result|parent|steps\d{3})|due\/_(?:paused|limit|concurrency|used|ended))$/s;
 
 /** Whether the key has one of the forms in the table above, other than the value of a job. */
 export const isOwnKeyOfQueue = (key: string): boolean =>

@@ -47,6 +47,8 @@ import { StoredJobs } from "./stored-jobs.ts";
 import type { Jobs } from "./job-access.ts";
 import { migrateParts } from "./part-migration.ts";
 import { QueueParts } from "./queue-parts.ts";
+import { writeSheets } from "./recap-sheets.ts";
+import { recapSettingsIn, recapSettingsKey, type NewRecap, type RecapSettings } from "./recaps.ts";
 
 export interface JobObserver {
   /** Call it before the change. */
@@ -78,6 +80,8 @@ export class JobTable extends StoredJobs implements Jobs {
   readonly #options: JobTableOptions;
   readonly #jobGroups: JobGroups;
   readonly #queues = new Map<string, ChangedQueue>();
+  #recaps: NewRecap[] | null = null;
+  #recapSettings: Map<string, RecapSettings> | null = null;
 
   constructor(options: JobTableOptions) {
     super(options.unwatched);
@@ -142,6 +146,21 @@ export class JobTable extends StoredJobs implements Jobs {
     return this.#jobGroups.release();
   }
 
+  recapSettings(queue: string): RecapSettings {
+    let settings = this.#recapSettings?.get(queue);
+    if (settings !== undefined) return settings;
+    const { rows } = this.#options;
+    settings = recapSettingsIn(
+      this.mayHaveSettings(queue) ? rows.get(recapSettingsKey(queue)) : null,
+    );
+    (this.#recapSettings ??= new Map()).set(queue, settings);
+    return settings;
+  }
+
+  keepRecap(recap: NewRecap): void {
+    (this.#recaps ??= []).push(recap);
+  }
+
   migrate(jobsMax: number = sliceLimits.jobs): void {
     const { unwatched, revision } = this.#options;
     const { keys, next } = nextSlice(unwatched, jobsMax);
@@ -186,6 +205,12 @@ export class JobTable extends StoredJobs implements Jobs {
       this.migrate(0);
       this.migrateParts(0);
     }
+    if (this.#recaps !== null)
+      writeSheets(
+        { rows: unwatched, revision },
+        this.#recaps,
+        (queue) => this.recapSettings(queue).bytes,
+      );
     for (const [queue, news] of this.#queues) {
       const order = this.orderOf(queue);
       order.save(unwatched, revision);

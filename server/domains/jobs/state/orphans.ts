@@ -59,8 +59,9 @@ export function orphanChildren(
   }
 }
 
-export function cancelJobNow(run: TransactionRun, { queue, token }: Job, _wallMs: number): void {
-  run.rules.jobs.run(run, { op: "cancelJob", queue, token: tokenAt(token, 0) });
+export function cancelJobNow(run: TransactionRun, { queue, token }: Job, wallMs: number): void {
+  const { rows, revision, rules } = run;
+  rules.jobs.run({ rows, revision, wallMs }, { op: "cancelJob", queue, token: tokenAt(token, 0) });
 }
 
 const firstOrphans = (rows: RowReader): string | undefined =>

@@ -38,6 +38,7 @@ import { findExactJob, findFailedJob, findJobsToCancel, type JobsToCancel } from
 import type { QueueAccess } from "./queue-access.ts";
 import { local } from "./queue-lanes.ts";
 import { RetriedOccurrences } from "./retried-occurrences.ts";
+import { eraseRecaps } from "./recap-erasure.ts";
 
 type Written<More = object> = Promise<Result<More & { readonly revision: number }>>;
 
@@ -97,7 +98,7 @@ interface Cancelling {
   readonly revision?: number | undefined;
   /** Also cancels a job that a worker has. */
   readonly running?: boolean | undefined;
-  /** Also deletes the record and the result of a job that has ended. */
+  /** Also deletes the kept id and the result of a job that has ended, and erases the recaps of the id. */
   readonly finished?: boolean | undefined;
   /** With false, the children of the job continue. */
   readonly children?: boolean | undefined;
@@ -170,7 +171,11 @@ export async function cancelJob(
   access: QueueAccess,
   asked: Cancelling,
   once: JobWrite,
-): Written<{ readonly cancelled: boolean; readonly jobs?: CancelledJob[] }> {
+): Written<{
+  readonly cancelled: boolean;
+  readonly jobs?: CancelledJob[];
+  readonly erased?: number | undefined;
+}> {
   const { revision } = asked;
   const candidates = await candidatesOf(access, asked);
   if ("ok" in candidates) return notApplied(candidates);
@@ -212,6 +217,12 @@ export async function cancelJob(
   if (failure !== null) return unfinished(failure);
   const deletes = done.results.filter((each) => each.op === "delete");
   const cancelled = deletes.some(({ deleted }) => deleted > 0);
+  // A retry must leave the recaps of later jobs. But a halted job ends after the first entry.
+  const erasure = { id: asked.id, revision: mayBeHalted ? undefined : done.revision };
+  const erases = asked.finished === true && (cancelled || revision === undefined);
+  const erased = erases ? await eraseRecaps(access, erasure) : null;
+  if (erased?.ok === false)
+    return partlyApplied(erased, "records of the job may remain; cancel it again");
   // The children of a failed job go first, so that a crash leaves no orphans.
   if (!cancelled && trees.hasChildren && chosen.some(({ place }) => place === "failed"))
     return partlyApplied(conflict("the job was retried or deleted meanwhile"), unfinishedText);
@@ -221,7 +232,13 @@ export async function cancelJob(
   const hasAll = asked.running === true || deletes.every(({ deleted }) => deleted > 0);
   // A retry gets the result of its first try, which has cancelled other jobs than this lookup has found.
   const isOfLookup = cancelled && hasAll && seen?.ok === true && done.revision > seen.revision;
-  return { ok: true, cancelled, revision: done.revision, ...(isOfLookup && { jobs: named }) };
+  return {
+    ok: true,
+    cancelled,
+    revision: done.revision,
+    erased: erased?.erased || undefined,
+    ...(isOfLookup && { jobs: named }),
+  };
 }
 
 // ------------------------------------------------------------------ failed jobs

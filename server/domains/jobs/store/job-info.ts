@@ -48,6 +48,16 @@ export const jobInfo = namedObject("JobInfo", {
   ),
   error: optionalField(v.string(), "The last error."),
   errorDetail: optionalField(v.string(), "The causes and the place of `error`."),
+  errors: optionalField(
+    v.array(v.object({ startedAtMs: v.optional(natural), atMs: natural, error: v.string() })),
+    "The last ten failed attempts, the oldest first, with their wall times. A text is cut at 256 characters. Missing if there is none.",
+  ),
+  addedAtMs: optionalField(
+    natural,
+    "Not in `list`: the wall time of the add. Missing if it is unknown.",
+  ),
+  startedAtMs: optionalField(natural, "Not in `list`: the wall time of the first take."),
+  lastStartedAtMs: optionalField(natural, "Not in `list`: the wall time of the last take."),
   endedAtMs: optionalField(natural, "The wall time at which the job has failed."),
   schedule: v.optional(jobSchedule),
   group: v.optional(v.string()),
@@ -88,7 +98,8 @@ export const jobInfo = namedObject("JobInfo", {
 
 export type JobInfo = ValueOf<typeof jobInfo>;
 
-const leaseEnded = "the lease has ended, because the worker has died, hung or lost its connection";
+export const leaseEnded =
+  "the lease has ended, because the worker has died, hung or lost its connection";
 
 const withheld = {
   error:

@@ -38,6 +38,10 @@ const scheduledNames = stored.filter((each) => each.isOfSchedules).map(heldNameO
 export const scheduledOptionsIn = (state: JobState): JobOptions =>
   Object.fromEntries(scheduledNames.map((name) => [name, state[name]]));
 
+/** The options that the state of a job has unchanged. */
+export const storedOptionsIn = (state: JobState): JobOptions =>
+  Object.fromEntries(storedNames.map((name) => [name, state[name]]));
+
 interface RandomBytes {
   bytes(count: number): Uint8Array;
 }

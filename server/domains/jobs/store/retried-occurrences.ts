@@ -24,7 +24,10 @@ export class RetriedOccurrences {
   }
 
   /** The further parts that the retry of a failed job needs. Null if the job must stay failed. */
-  async partsFor(token: string, state: Row): Promise<TransactionCommand[] | null | Failure> {
+  async partsFor(
+    token: string,
+    state: Pick<Row, "value">,
+  ): Promise<TransactionCommand[] | null | Failure> {
     const name = jobStateIn(state.value).schedule;
     if (name === undefined) return [];
     if (this.#allowsMore.has(name)) return this.#allowsMore.get(name) === true ? [] : null;

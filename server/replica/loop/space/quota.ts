@@ -4,13 +4,16 @@
  * The size is that of the database, with indexes and stored idempotency keys, plus new rows that are still in memory.
  * What an overwrite or a delete changes is known only after a flush. So near the quota a replica flushes at once.
  * Writes that the leader has accepted are never taken back, so the data can exceed the quota by the writes in flight.
+ *
+ * Some data is kept only while there is space. The leader removes it above the quota, and rejects no write because of it.
  */
 
 import type { StateMachine } from "../../../state/port/port.ts";
 import { reserveBytesMax, type Shortage } from "./space-reserve.ts";
+import { quotaRules } from "../../../state/keys/quota-rules.ts";
 
 export interface QuotaOptions {
-  readonly machine: Pick<StateMachine, "dataBytes" | "unflushedBytes">;
+  readonly machine: Pick<StateMachine, "applied" | "dataBytes" | "readRows" | "unflushedBytes">;
   readonly quotaBytes?: () => number | null;
 }
 
@@ -23,6 +26,8 @@ const reserveBytesMin = 4 << 20;
 
 export class Quota {
   readonly #options: QuotaOptions;
+  /** The last result of `weigh`, and the applied index at that time. */
+  #sheddable = { bytes: 0, index: -1 };
 
   constructor(options: QuotaOptions) {
     this.#options = options;
@@ -33,10 +38,26 @@ export class Quota {
     return this.#options.quotaBytes?.() ?? null;
   }
 
-  /** Null unless the data is larger than the quota. */
+  get isExceeded(): boolean {
+    const { bytes } = this;
+    return bytes !== null && this.#options.machine.dataBytes > bytes;
+  }
+
+  /** Updates `shortage`. It reads rows, so only the loop of the replica may call it. */
+  weigh(): void {
+    const { machine } = this.#options;
+    if (!this.isExceeded || this.#sheddable.index === machine.applied.appliedIndex) return;
+    const bytes = machine.readRows((rows) =>
+      quotaRules().reduce((sum, { sheddableBytes }) => sum + (sheddableBytes?.(rows) ?? 0), 0),
+    );
+    this.#sheddable = { bytes, index: machine.applied.appliedIndex };
+  }
+
+  /** Null unless the data that must stay is larger than the quota. */
   get shortage(): Shortage | null {
     const { bytes } = this;
-    if (bytes === null || this.#options.machine.dataBytes <= bytes) return null;
+    if (bytes === null || this.#options.machine.dataBytes - this.#sheddable.bytes <= bytes)
+      return null;
     return {
       reserveBytes: Math.min(reserveBytesMax, Math.max(reserveBytesMin, bytes * reservePart)),
       allowedBytes: bytes,

@@ -26,7 +26,7 @@ for (const [action, body] of moves) {
       return transact(transaction, once);
     };
     const { cancelled } = await scene.ok("DELETE", "q/job?id=a&running=true");
-    assert.equal([hasMoved, cancelled, [...store.rows.keys()]], [true, true, []]);
+    assert.equal([hasMoved, cancelled, scene.liveKeys], [true, true, []]);
   });
 }
 

@@ -55,7 +55,7 @@ test("keepId 0 and a cancellation free an id, and a failed job keeps it", async 
   await failOne(scene);
   assert.is(await isAdded(scene, "a"), false);
   assert.is((await scene.ok("DELETE", "q/job?id=a"))["cancelled"], true);
-  assert.is(scene.store.rows.size, 0);
+  assert.is(scene.liveKeys.length, 0);
 });
 
 test("a taken id skips one job of a batch or a transaction, and a retry gets the first response", async () => {
@@ -95,7 +95,7 @@ testScene(
     await scene.ok("POST", `${pathOf(job)}/back`, { error: "boom" });
     assert.equal([await shown(), await cancel()], [["delayed", 1, 5_000, "boom"], true]);
     assert.equal(
-      [await scene.job("q", id), await cancel(), scene.store.rows.size],
+      [await scene.job("q", id), await cancel(), scene.liveKeys.length],
       [null, false, 0],
     );
   },

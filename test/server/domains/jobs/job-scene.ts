@@ -10,6 +10,7 @@ import { TestStore, type TestStoreOptions } from "../../test-store.ts";
 import { appOf } from "../../raw-http.ts";
 import { TestTime } from "../../../test-time.ts";
 import { partPrefix } from "../../../../server/domains/jobs/state/part-addresses.ts";
+import { isOfRecaps } from "./state/recap-checks.ts";
 
 export type JobJson = Record<string, unknown>;
 
@@ -46,6 +47,11 @@ export class JobScene {
   /** All rows, with the jobs in their key form. */
   get keys(): ReadonlyMap<string, Row> {
     return inKeyForm(this.store.rows);
+  }
+
+  /** The keys of all rows, except the records of ended jobs. */
+  get liveKeys(): string[] {
+    return [...this.store.rows.keys()].filter((key) => !isOfRecaps(key));
   }
 
   /** Leaves the jobs as they were stored before they had an index. No slice of the migration follows. */

@@ -57,7 +57,7 @@ test("an occurrence is one job, however many declare it and ask for it", async (
   ]);
   assert.is((await scene.ok("DELETE", "q/schedule?name=n"))["deleted"], true);
   assert.equal(
-    [(await scene.ok("DELETE", "q/schedule?name=n"))["deleted"], scene.store.rows.size],
+    [(await scene.ok("DELETE", "q/schedule?name=n"))["deleted"], scene.liveKeys.length],
     [false, 0],
   );
 });

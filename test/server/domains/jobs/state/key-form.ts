@@ -16,6 +16,7 @@ import { queueListPrefix } from "../../../../../server/domains/jobs/state/job-ta
 import { stateRowOf } from "../../../../../server/domains/jobs/state/job-view.ts";
 import { partMigrationKey } from "../../../../../server/domains/jobs/state/part-migration.ts";
 import { atAddress } from "../../../../../server/state/rows/addressed-rows.ts";
+import { isOfRecaps } from "./recap-checks.ts";
 
 const prefixes = [
   recordPrefix,
@@ -53,7 +54,7 @@ export function inKeyForm(rows: ReadonlyMap<string, Row>): Map<string, Row> {
   const shown = [...rows.values()].flatMap((row) => {
     const job = jobInRow(row);
     if (job !== null) return keysOfJob(job, (key) => rows.get(key));
-    return isOfRecords(row.key) ? [] : [atAddress(row)];
+    return isOfRecords(row.key) || isOfRecaps(row.key) ? [] : [atAddress(row)];
   });
   return new Map(shown.map((row) => [row.key, row]));
 }

@@ -29,11 +29,13 @@ import {
   queueListPrefix,
 } from "../../../../../server/domains/jobs/state/job-table.ts";
 import { jobInRow } from "./key-form.ts";
+import { checkRecaps } from "./recap-checks.ts";
 
 const everyToken = { start: "", end: "\x7f" };
 
 /** Throws unless the orders, the large values, the groups and the list of queues follow from the jobs. */
 export function checkRecords(stored: ReadonlyMap<string, Row>): void {
+  checkRecaps(stored);
   const rows = new MapRows(new Map(stored));
   const keysWith = (prefix: string): string[] =>
     [...stored.keys()].filter((key) => key.startsWith(prefix)).sort();

@@ -125,4 +125,33 @@ scenario(
   },
 );
 
+scenario(
+  "records give way at the quota, and a queue with records works off its backlog",
+  async (scope) => {
+    const nodes = await keyspaceNodes(scope);
+    await nodes.create({ name: "full", on: [1], maxBytes });
+    const kv = nodes.nodeOf(1).kv.keyspace("full");
+    const jobs = queueOf(kv);
+    await jobs.records({ all: true });
+    const value = new Uint8Array(maxBytes / 25);
+    const bytesOfRecords = async () => (await jobs.status()).records?.bytes ?? 0;
+    for (let nth = 0; nth < 60; nth++) {
+      await jobs.add(value);
+      await (await takeFrom(jobs)).finish();
+    }
+    await until(
+      "the oldest records are deleted",
+      settleMs,
+      async () => (await bytesOfRecords()) < maxBytes,
+    );
+    assert.ok((await bytesOfRecords()) > 0);
+
+    await jobs.add(value);
+    await jobs.add(new Uint8Array(maxBytes));
+    assert.is((await rejection(jobs.add("new"))).code, "no_space");
+    for (let nth = 0; nth < 2; nth++) await (await takeFrom(jobs)).finish();
+    await until("there is room", settleMs, () => jobs.add("new").catch(() => undefined));
+  },
+);
+
 test.run();

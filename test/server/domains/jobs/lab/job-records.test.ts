@@ -1,0 +1,63 @@
+/** The records of ended jobs, as a program reads them. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { json } from "../../../../../client/client.ts";
+import { rejection } from "../../../../lab/relayed-client.ts";
+import { startWorker, story, until } from "./job-scene.ts";
+
+story(
+  "after a crash of all nodes, a finished order shows its whole story, and can run again",
+  async (lab) => {
+    const orders = lab.kv.jobs("orders", json<{ sum: number }>(), json<string>());
+    let charges = 0;
+    const worker = startWorker(orders, async (job) => {
+      await job.step("charge", () => ++charges);
+      if (charges === 1 && worker.errors.length === 0) throw new Error("the printer is empty");
+      await job.waitFor("approval", { timeout: "1h" });
+      return "shipped";
+    });
+    const crash = async (): Promise<void> => {
+      for (const node of lab.nodes) node.kill();
+      await lab.sleep("20s");
+      for (const node of lab.nodes) node.start();
+    };
+    const before = Date.now();
+    await orders.add({ sum: 7 }, { id: 17, keepResult: "30d" });
+    await until(lab, async () => (await orders.get(17))?.waitsFor);
+    assert.is((await orders.get(17))?.errors?.length, 1);
+    await crash();
+    await orders.signal(17, "approval", { by: "sales" });
+    await orders.result(17);
+    const after = Date.now();
+    await crash();
+
+    const [order] = await orders.list("finished", { id: 17, since: new Date(0) }).toArray();
+    assert.ok(order);
+    assert.equal([order.value, order.result], [{ sum: 7 }, "shipped"]);
+    assert.equal(
+      order.steps.map(({ kind, name, value }) => [kind, name, value]),
+      [
+        ["step", "charge", 1],
+        ["waitFor", "approval", { by: "sales" }],
+      ],
+    );
+    assert.match(order.errors[0]?.error ?? "", "the printer is empty");
+    const early = [order.addedAt, order.startedAt, order.steps[0]?.at, order.errors[0]?.at];
+    for (const at of early) assert.ok(Math.abs(Number(at) - before) < 5_000, String(at));
+    assert.ok(Math.abs(Number(order.endedAt) - after) < 5_000);
+    assert.equal((await orders.status()).records?.oldestAt, order.endedAt);
+
+    await orders.rerun(17);
+    await orders.signal(17, "approval");
+    await orders.result(17);
+    const results = (await orders.list("finished").toArray()).map(({ result }) => result);
+    assert.equal([charges, results], [2, ["shipped", undefined]]);
+    const unset = async () => orders.list("finished", { group: undefined as never }).toArray();
+    assert.is((await rejection(unset())).code, "bad_request");
+    await worker.stop();
+  },
+  3,
+);
+
+test.run();
