@@ -15,6 +15,8 @@ import { userKeysFilter } from "./object-keys.ts";
 import { tellError, tellInNextView, type OpenView } from "./open-view.ts";
 import { streamsNote } from "./streams.ts";
 import { go, note, trail, viewAddress, type View } from "./view.ts";
+import { progressType } from "../client/wire/job-progress.ts";
+import { isOwnKeyOfQueue, receiptType } from "../server/domains/jobs/state/job-rows.ts";
 
 const pageRows = 100;
 const findsMax = 500;
@@ -140,6 +142,12 @@ interface FolderContent {
   readonly hasInternalKeys?: boolean;
 }
 
+/** A list within a folder of a queue also has the addresses of its jobs, settings, progress and receipts. */
+const isOfQueue = (item: KeyOrFolder): boolean =>
+  (item.key.includes("/due/") && isOwnKeyOfQueue(item.key) && !item.key.includes("/job/")) ||
+  ("contentType" in item &&
+    (item.contentType === progressType || item.contentType === receiptType));
+
 function listing(view: OpenView, prefix: string): HTMLElement {
   const { query } = view;
   const revision = query.get("revision");
@@ -168,10 +176,11 @@ function listing(view: OpenView, prefix: string): HTMLElement {
       items.sort((a, b) => compareAsNodes(a.key, b.key));
       ({ cursor } = found);
       if (cursor !== undefined && page < pages) continue;
-      const hasOnlyJobs = items.length === 0 && !revision && (await hasJobs(signal));
+      const keys = items.filter((item) => !isOfQueue(item));
+      const hasOnlyJobs = keys.length === 0 && !revision && (await hasJobs(signal));
       const { onlyShard } = found;
-      const own = await userKeysIn(items, signal);
-      const [hasMore, hasInternalKeys] = [cursor !== undefined, own.length < items.length];
+      const own = await userKeysIn(keys, signal);
+      const [hasMore, hasInternalKeys] = [cursor !== undefined, own.length < keys.length];
       return { items: own, hasMore, onlyShard, isDeletable, hasOnlyJobs, hasInternalKeys };
     }
   };
@@ -191,7 +200,7 @@ function listing(view: OpenView, prefix: string): HTMLElement {
     if (isEmpty && !revision && !streams.hasChildNodes())
       streams.append(streamsNote(prefix, "", view.signal));
     more.hidden = !hasMore || (isEmpty && prefix.includes("//"));
-    remove.hidden = !isDeletable || isEmpty;
+    remove.hidden = !isDeletable || items.length === 0;
   };
   const failed = (error: unknown): void =>
     refresh(status, codeOf(error) === "no_leader" && oldData(prefix));

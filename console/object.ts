@@ -8,7 +8,13 @@ import { tabMayWrite } from "./access.ts";
 import { nodeTimeMs } from "./api.ts";
 import { callColumns, callsOfObject } from "./calls.ts";
 import { h, nameLink, replace, searchField, setText, type LiveRow } from "./dom.ts";
-import { confirmedContent, contentOf, contentText, type FolderContent } from "./folder-deletion.ts";
+import {
+  confirmedContent,
+  contentOf,
+  contentText,
+  type FolderContent,
+  queuesText,
+} from "./folder-deletion.ts";
 import { countText, keyText } from "./format.ts";
 import { entryFrom, keysFrom, onlyKey, pageClient } from "./listing.ts";
 import type { OpenView } from "./open-view.ts";
@@ -137,9 +143,11 @@ async function askToDelete(kind: string, id: string, signal: AbortSignal) {
   const content = await contentOf(folder, signal);
   if (content.revisions !== undefined)
     throw new Error(`the key ${name} is not an object, because its folder is on several shards`);
+  const queues = await queuesText(folder, signal);
   const questionOf = (present: FolderContent, isCounted: boolean) => {
     const rows = `${isCounted ? contentText(present) : "all keys"} below ${name}/`;
-    const text = `Its state, its alarms and ${rows} are deleted. This cannot be undone.`;
+    const also = queues === "" ? "" : `, and so are the queues there: ${queues}`;
+    const text = `Its state, its alarms and ${rows} are deleted${also}. This cannot be undone.`;
     return { title: `Delete ${name}?`, text, action: "Delete" };
   };
   if (!(await confirmedContent(content, { folder, word: keyText(id), questionOf }, signal)))

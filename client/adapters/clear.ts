@@ -4,7 +4,7 @@ import type { Client } from "../client.ts";
 import { everyKeyWith } from "../values/whole-deletion.ts";
 import { asOneWrite } from "../values/call-effect.ts";
 import { deletedKeysMax } from "../values/selection.ts";
-import { withQueues } from "../keys/queue-choice.ts";
+import { withQueues } from "../values/queue-choice.ts";
 
 export const clearPrefix = (kv: Client, prefix: string): Promise<void> =>
   asOneWrite(async (effect) => {

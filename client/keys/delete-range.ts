@@ -18,7 +18,7 @@ import {
 import { badArgument, errorWith, KvError } from "../values/error.ts";
 import { deletedKeysMax, type DeletionSelection } from "../values/selection.ts";
 import { shardOfKey } from "../wire/shard-key.ts";
-import { hasImpliedQueues, isUnknownQueues, withoutImpliedQueues } from "./queue-choice.ts";
+import { hasImpliedQueues, isUnknownQueues, withoutImpliedQueues } from "../values/queue-choice.ts";
 
 function deletionOf(selection: DeletionSelection, limit: number | undefined): RawRequest {
   const { queues } = selection;

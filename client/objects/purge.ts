@@ -27,7 +27,7 @@ import {
   type PlanClient,
 } from "./call-rows.ts";
 import { deletedFieldsKey } from "./deleted-fields.ts";
-import { withQueues } from "../keys/queue-choice.ts";
+import { withQueues } from "../values/queue-choice.ts";
 
 const sliceRowsMax = 1_000;
 /** An alarm has three keys, and a transaction at most 128 operations. */

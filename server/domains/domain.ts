@@ -20,11 +20,13 @@ import type { DeclaresQuota } from "../state/keys/quota-rules.ts";
 import type { DeclaresConditions } from "../store/format/transaction-json.ts";
 import type { DeclaresTranslation } from "../api/operations/requested-transaction.ts";
 import type { DeclaresBatchedRoutes } from "../api/operations/operation.ts";
+import type { DeclaresNamedData } from "../api/operations/left-in-range.ts";
 
 export interface Domain
   extends
     DeclaresRows,
     DeclaresQuota,
+    DeclaresNamedData,
     DeclaresListCheck,
     DeclaresNeeds,
     DeclaresOperations,

@@ -55,38 +55,33 @@ function scenarios(path: string): void {
     );
   });
 
-  scenario("the question names the jobs in a folder, and they are deleted", async (scope) => {
+  scenario("the question names the queues in a folder, and they stay", async (scope) => {
     const { kv } = scene();
     await kv.put("work/z", "1");
     for (const value of "ab") await kv.jobs("work/mail").add(value);
     const page = await opened(scope, "#keys?prefix=work/");
     await pressDeleteFolder(page);
-    assert.match(
-      await page.getByRole("dialog").innerText(),
-      "the jobs and schedules of the queues",
-    );
-    await confirmFolder(page, "work/", "Delete 1 key and 2 jobs");
-    await page.getByText("Deleted 1 key and 2 jobs from work/.").waitFor();
+    assert.match(await page.getByRole("dialog").innerText(), "The queues here: work/mail.");
+    await confirmFolder(page, "work/", "Delete 1 key");
+    await page.getByText("Deleted 1 key from work/.").waitFor();
     assert.equal(
       [(await kv.jobs("work/mail").count()).due, await kv.get("work/z")],
-      [0, undefined],
+      [2, undefined],
     );
   });
 
-  scenario("a folder with only jobs leads to its queues, and is deleted", async (scope) => {
+  scenario("a folder with only jobs leads to its queues, and offers no deletion", async (scope) => {
     const jobs = scene().kv.jobs("chores/mail");
     for (const value of "ab") await jobs.add(value);
     const page = await opened(scope, "#keys?prefix=chores/");
     await linkIn(page, "Show the queues").click();
     await linkIn(page, "chores/mail").waitFor();
-    await page.goBack();
-    await button(page, "Delete folder…").click();
-    await confirmFolder(page, "chores/", "Delete 2 jobs");
-    await page.getByText("Deleted 2 jobs from chores/.").waitFor();
-    assert.is((await jobs.count()).due, 0);
-    await visit(page, "#keys?prefix=chores/");
-    await page.getByText("There are no keys here.").waitFor();
-    assert.is(await button(page, "Delete folder…").count(), 0);
+    await jobs.pause();
+    for (const prefix of ["chores/", "chores/mail/job/", "chores/mail/due/"]) {
+      await visit(page, `#keys?prefix=${prefix}`);
+      await page.getByText("There are only jobs here.").waitFor();
+      assert.is(await button(page, "Delete folder…").count(), 0);
+    }
   });
 
   scenario("a space at the edge of a name is visible", async (scope) => {

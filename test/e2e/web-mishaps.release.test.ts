@@ -203,7 +203,10 @@ function scenarios(path: string): void {
       await kv.jobs("mail/us").add("a");
       const page = await opened(scope, "#objects?kind=mail&id=us");
       await deleteButton(page).click();
-      assert.match(await page.getByRole("dialog").innerText(), "1 key and 1 job below mail/us/");
+      assert.match(
+        await page.getByRole("dialog").innerText(),
+        "1 key below mail/us/ are deleted, and so are the queues there",
+      );
     },
   );
 

@@ -18,9 +18,11 @@ import { jobCondition } from "./store/requested-jobs.ts";
 import { recapRows } from "./recap-rows.ts";
 import { recapOperations } from "./state/recap-operations.ts";
 import { recapSlices } from "./store/recap-slices.ts";
+import { queuesInRange } from "./routes/queues-in-range.ts";
 
 export const jobs: Domain = {
   name: "jobs",
+  namedData: queuesInRange,
   quota: jobQuota,
   rows: [...jobRows, ...recapRows],
   isReadOften: isPageOfSteps,

@@ -188,7 +188,7 @@ export const jobRejections: Rejections<"jobs"> = {
     code: 40,
     field: "queues",
     text: (name) =>
-      `the range has jobs, steps, results or settings of the queue ${name}; set \`queues\` to keep to delete only the keys, or to delete to delete the queues too`,
+      `the range has jobs, steps, results or settings of the queue ${name}; give \`queues\` the value "keep" to delete only keys, or "delete" to delete the queues too`,
   },
   queueIsMoving: {
     code: 41,

@@ -1,7 +1,7 @@
 /** The commands on many keys: `list`, `count`, `delrange` and `watch`. */
 
 import * as v from "valibot";
-import { deletionProblem } from "../../../client/wire/deletion-rule.ts";
+import { deletionProblem, queueChoices } from "../../../client/wire/deletion-rule.ts";
 import { firstKey } from "../../../client/wire/key-order.ts";
 import type { StreamLine } from "../../api/operations/command.ts";
 import { booleanField, onceField, onceFlag } from "../../api/operations/common-fields.ts";
@@ -33,6 +33,7 @@ import {
   prefixWord,
 } from "./words.ts";
 import { countInParts, type AskCount } from "../../api/operations/row-listing.ts";
+import { leftInRange } from "../../api/operations/left-in-range.ts";
 
 const rangeFields = { prefix: v.optional(prefixWord), ...boundFlagFields };
 const limitFlag = { limit: "Maximum number of keys" };
@@ -132,6 +133,9 @@ export const delrangeCommand = keyCommand({
   fields: {
     ...rangeFields,
     all: v.optional(booleanField),
+    queues: v.optional(
+      withTraits(v.picklist(queueChoices, "keep or delete"), { label: "keep|delete" }),
+    ),
     limit: v.optional(limitField),
     ...onceField,
   },
@@ -139,6 +143,7 @@ export const delrangeCommand = keyCommand({
   flags: {
     ...boundFlags,
     all: "Delete all keys of the keyspace; streams and series stay",
+    queues: "Keep or delete the queues in the range",
     ...limitFlag,
     ...onceFlag,
   },
@@ -156,10 +161,10 @@ export const delrangeCommand = keyCommand({
     return { at: "prefix", problem: ["the prefix is empty", advice] };
   },
   isWrite: true,
-  async run(store, { limit, idempotencyKey, all, ...bounds }, signal) {
+  async run(store, { limit, idempotencyKey, all, queues, ...bounds }, signal) {
     // The nodes of every version accept the range from the first key.
     const selection = all === true ? { start: firstKey } : bounds;
-    const options = definedIn({ limit, idempotencyKey, signal });
+    const options = definedIn({ limit, idempotencyKey, signal, addresses: queues });
     const deleteIn = async (part: CommandStore) =>
       // The first keys of each shard are not the first keys of the range.
       part !== store && limit !== undefined
@@ -169,10 +174,13 @@ export const delrangeCommand = keyCommand({
     if (!answer.ok) return answer;
     const deleted = answer.parts.reduce((sum, part) => sum + part.deleted, 0);
     const { text, json } = revisionsOfParts(answer.parts);
+    // A deletion with a limit is usually one of many.
+    const left = limit === undefined ? await leftInRange(store, definedIn(selection)) : [];
+    const advice = deleted === 0 ? undefined : undoAdvice(answer.parts);
     return reply(
       () => `deleted ${deleted}${text}`,
       { deleted, ...json },
-      { warning: deleted === 0 ? undefined : undoAdvice(answer.parts) },
+      { warning: [advice ?? [], left].flat().join("; ") || undefined },
     );
   },
 });
@@ -214,8 +222,8 @@ async function deleteAll(
   const resultOf = (last: DeleteRangeAnswer): Result<Deletion> =>
     last.ok ? { ...last, revisionBefore: revisionBefore ?? last.revision } : last;
   const deleting: Pick<Store, "deleteRange"> = {
-    async deleteRange(keys, { limit, idempotencyKey, signal } = {}) {
-      const values = { ...keys, ...definedIn({ limit }) };
+    async deleteRange(keys, { limit, addresses, idempotencyKey, signal } = {}) {
+      const values = { ...keys, ...definedIn({ limit, queues: addresses }) };
       const slow = store.signalAfter(slowSliceMs);
       const sent = await sendOperation(store, deleteRange, values, { idempotencyKey, signal });
       if (slow.aborted) sliceRows = smallSliceRows;

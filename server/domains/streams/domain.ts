@@ -8,9 +8,11 @@ import { streamNeeds } from "./state/stream-needs.ts";
 import { streamRows } from "./rows.ts";
 import { streamOperations, streamRejections } from "./log-operations.ts";
 import { streamQuota } from "./quota.ts";
+import { streamsInRange } from "./routes/streams-in-range.ts";
 
 export const streams: Domain = {
   name: "streams",
+  namedData: streamsInRange,
   quota: streamQuota,
   rows: streamRows,
   needs: streamNeeds,

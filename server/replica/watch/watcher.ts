@@ -360,7 +360,8 @@ export class Watcher {
   }
 
   #eventOf(change: RetainedChange, before: Row | null, hasMore: boolean): ChangeEvent {
-    if (!hasMore) this.#toldRevision = change.revision;
+    const { revision } = change;
+    if (!hasMore) this.#toldRevision = revision;
     this.#toldCount = hasMore ? this.#toldCount + 1 : 0;
     return eventOf(change, before, !hasMore);
   }

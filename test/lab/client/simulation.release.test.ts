@@ -144,6 +144,10 @@ test("jobs keep their promises while they migrate from keys to records", async (
     hashOf: null,
     states: [
       ...["the migration takes several entries", "nodes die during the migration"],
+      ...[
+        "the migration of parts takes several entries",
+        "nodes die during the migration of parts",
+      ],
       ...["a job commits its effect", "jobs of a group run together"],
       "a parent gets the results of its children",
     ],

@@ -68,6 +68,7 @@ import { watchFollower } from "./programs/watches.ts";
 import { jobWorkers } from "./programs/workers.ts";
 import { ClientScene, type Program } from "./scene.ts";
 import { Site } from "./site.ts";
+import { partMigrationKey } from "../../../server/domains/jobs/state/part-migration.ts";
 
 const programs: Readonly<Record<string, Program>> = {
   ...{ keys: keyCalls, waits: waitingGets, locks: lockHolders, mirrors: mirrorReader },
@@ -256,7 +257,7 @@ class ClientSimulation {
     await outage;
   }
 
-  /** Most migrations meet a crash, and some faults strike under the hold. Then the nodes restart one by one. */
+  /** Most migrations meet a crash, and some faults strike under the hold. Then the nodes restart one by one, and the parts move. */
   async #endHold(scene: ClientScene): Promise<void> {
     const random = this.#connections.random.stream("end of the hold");
     const position = () => scene.history.rowAt(migrationKey, scene.revision);
@@ -272,6 +273,12 @@ class ClientSimulation {
       node.installed = "newer";
       await this.#crash(scene, "kill", node);
     }
+    const ofParts = () => scene.history.rowAt(partMigrationKey, scene.revision);
+    await scene.until(() => ofParts() !== null);
+    await scene.sleep(200 * random.float());
+    if (ofParts()?.value.length === 0) return;
+    this.#coverage.add("nodes die during the migration of parts");
+    await this.#crash(scene, random.pick(["kill", "outage"]));
   }
 
   async #strike(scene: ClientScene, forMs = faultsMs): Promise<void> {

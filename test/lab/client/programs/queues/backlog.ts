@@ -13,6 +13,7 @@ import { migrationKey } from "../../../../../server/domains/jobs/state/job-migra
 import { inlineBytesMax } from "../../../../../server/domains/jobs/state/job-record.ts";
 import { checkRecords } from "../../../../server/domains/jobs/state/record-checks.ts";
 import type { ClientScene, Program } from "../../scene.ts";
+import { storeParts } from "./stored-parts.ts";
 
 const queue = "backlog/mail";
 const allTerms = [{}, {}, { priority: 2 }, { delay: 500 }, { group: "g", groupMax: 1 }] as const;
@@ -24,7 +25,7 @@ export const jobBacklog: Program = async (scene) => {
     const rows = scene.jobHistory.rowsAt(scene.revision, (key) => key.startsWith(prefix));
     return new Map(rows.map(({ key, value }) => [key, textOf(value)]));
   };
-  await fill(scene, kv);
+  const [, checkParts] = await Promise.all([fill(scene, kv), storeParts(scene, kv)]);
   const before = rowsOf("backlog/");
   let slices = 0;
   scene.onCommit(migrationKey, () => slices++);
@@ -42,6 +43,7 @@ export const jobBacklog: Program = async (scene) => {
   await kv.jobs(queue).work((job) => void waiting.delete(job.text()), terms);
   claim(waiting.size === 0, () => `${waiting.size} jobs of the backlog have not run`);
   checkRows(scene);
+  await checkParts();
 };
 
 /** No fault begins before this function has returned. */

@@ -193,16 +193,20 @@ scenario("above its quota, a queue is exported and deleted", async (scope) => {
   assert.is((await keysOf(`q/ --keyspace full --revision ${revision}`)).length, 400);
 });
 
-scenario("a deletion of a range deletes the jobs of its queues", async (scope) => {
+scenario("a deletion of a range deletes the jobs of its queues if it says so", async (scope) => {
   const { kv, run, endpoint, keysOf, addJobs } = setUp(scope);
   const removing = (path: string) => fetch(`http://${endpoint}/v1/kv${path}`, { method: "DELETE" });
+  const queues = "delete";
   const deletions = [
-    () => kv.deleteRange({ prefix: "gone/" }),
-    () => kv.deleteRange({ start: "gone/a", end: "gone/r" }),
-    () => Promise.all(["job", "due"].map((part) => kv.deleteRange({ prefix: `gone/q/${part}/` }))),
-    () => kv.txn().do({ op: "deleteRange", prefix: "gone/q/" }).commit(),
-    () => removing("?prefix=gone/"),
-    () => removing("/gone/:"),
+    () => kv.deleteRange({ prefix: "gone/", queues }),
+    () => kv.deleteRange({ start: "gone/a", end: "gone/r", queues }),
+    () =>
+      Promise.all(
+        ["job", "due"].map((part) => kv.deleteRange({ prefix: `gone/q/${part}/`, queues })),
+      ),
+    () => kv.txn().do({ op: "deleteRange", prefix: "gone/q/", queues }).commit(),
+    () => removing("?prefix=gone/&queues=delete"),
+    () => removing("/gone/:?queues=delete"),
   ];
   await addJobs("gone2", 1);
   for (const deletion of deletions) {
@@ -211,9 +215,19 @@ scenario("a deletion of a range deletes the jobs of its queues", async (scope) =
     assert.equal(await keysOf("gone/"), []);
   }
   await addJobs("gone/q", 10_050);
-  assert.is(await kv.deleteRange({ prefix: "gone/" }).catch(({ code }) => code), "too_large");
+  assert.is(
+    await kv.deleteRange({ prefix: "gone/", queues }).catch(({ code }) => code),
+    "too_large",
+  );
   assert.is((await kv.jobs("gone/q").count()).due, 10_050);
-  assert.match((await run("$kv delrange gone/")).out, /^deleted 10050/);
+  assert.match((await run("$kv delrange gone/ 2>&1 || true")).out, 'of the queue "gone/q"');
+  await kv.stream("gone/log").append("a");
+  assert.match(
+    (await run("$kv delrange gone/ --queues keep 2>&1")).out,
+    "these queues stay: gone/q; these streams stay: gone/log",
+  );
+  await kv.stream("gone/log").delete();
+  assert.match((await run("$kv delrange gone/ --queues delete")).out, /^deleted 10050/);
   assert.is((await keysOf("gone")).length, 2);
 });
 

@@ -16,6 +16,14 @@ import {
   SourceShard,
   splitFiles,
 } from "../../../../../cmd/split/split-files.ts";
+import { progressType } from "../../../../../../client/wire/job-progress.ts";
+import {
+  partKeyOf,
+  partPrefix,
+} from "../../../../../../server/domains/jobs/state/part-addresses.ts";
+import { isMovingParts } from "../../../../../../server/domains/jobs/state/part-migration.ts";
+import { firstKeysIn } from "../../../../../../server/state/rows/rows.ts";
+import { prefixRange } from "../../../../../../server/state/commands/key-range.ts";
 
 const tokens = Array.from({ length: 300 }, (_, at) => jobToken(at, `id${at}`));
 const slice = written({ op: "migrateJobs" });
@@ -68,5 +76,35 @@ for (const slices of [0, 1, 3]) {
     },
   );
 }
+
+scopedTest("a split in the middle of the migration of parts keeps each part", async (scope) => {
+  const shard = shardAfter(0);
+  const newest = shard.applied.configuration;
+  const held = configuration(members.members, { features: releasedFeatures });
+  const addresses = tokens.map((_, at) => `/progress/${1_000 + at}`);
+  shard.applied = { ...shard.applied, configuration: held };
+  for (const end of addresses)
+    shard.run(
+      written({ op: "put", key: `mail${end}`, value: utf8Bytes(end), contentType: progressType }),
+    );
+  shard.applied = { ...shard.applied, configuration: newest };
+  const partSlice = written({ op: "migrateParts" });
+  shard.run(partSlice);
+  const plan = { shards: 2, renameQueue: ["mail=a/b"] };
+  const { paths } = await splitFiles(scope, [shard.backUp(scope)], plan);
+  const found = paths.flatMap((path) => {
+    const store = machineFrom(scope, path);
+    const keysWith = (prefix: string): string[] =>
+      store.readRows((rows) => firstKeysIn(rows, prefixRange(`${prefix}a/b/progress/`), 1_000));
+    const hasBothForms = keysWith("").length > 0 && keysWith(partPrefix).length > 0;
+    while (store.readRows(isMovingParts)) runIn(store, partSlice);
+    assert.equal(keysWith(""), []);
+    return hasBothForms ? keysWith(partPrefix) : [];
+  });
+  assert.equal(
+    found,
+    addresses.map((end) => partKeyOf(`a/b${end}`)),
+  );
+});
 
 test.run();

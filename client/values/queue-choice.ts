@@ -3,8 +3,8 @@
  * a deletion is sent again without it. A choice of the program is never dropped.
  */
 
-import { KvError } from "../values/error.ts";
-import type { DeletionSelection } from "../values/selection.ts";
+import { KvError } from "./error.ts";
+import type { DeletionSelection } from "./selection.ts";
 
 const isImplied = Symbol("the library has chosen `queues`");
 
