@@ -212,6 +212,29 @@ testScene("a rerun adds the job once, with its options, and its record stays", a
   );
 });
 
+testScene("a token reaches only the records of its own queues", async (scene) => {
+  await finishTogether(scene, [{ value: "", id: "a" }]);
+  const requests: [string, string, object?][] = [
+    ["GET", "q/records"],
+    ["GET", "/v1/job-records?prefix=q/"],
+    ["PUT", "q/records", { all: true }],
+    ["POST", "q/rerun", { id: "a" }],
+  ];
+  const tokens = [
+    [{ write: ["q2/", "q/due/", "q/job/a"] }, [403, 403, 403, 403]],
+    [{ read: ["q/"] }, [200, 200, 403, 403]],
+    [{ write: ["q/"] }, [200, 200, 200, 200]],
+  ] as const;
+  for (const [nth, [rights, expected]] of tokens.entries()) {
+    const made = await scene.store.tokens.create({ name: `t${nth}`, rights });
+    const headers = { authorization: `Bearer ${made.ok ? made.text : ""}` };
+    const statuses: number[] = [];
+    for (const [method, path, body] of requests)
+      statuses.push((await scene.ask(method, path, body, headers)).status);
+    assert.equal(statuses, expected);
+  }
+});
+
 test("a page reads as many rows beside ten times the records", async () => {
   const counts: number[][] = [];
   for (const count of [10, 100]) {
