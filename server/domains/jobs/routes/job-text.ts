@@ -112,7 +112,7 @@ export function pastFacts({
 }: ShownJob): Record<string, string> {
   const failures = errors.map(
     ({ atMs, error }, at) =>
-      [`error ${at + 1}`, `${dateText(atMs)}  ${renderLine(error)}`] as const,
+      [`fault ${at + 1}`, `${dateText(atMs)}  ${renderLine(error)}`] as const,
   );
   return {
     added: addedAtMs === undefined ? "" : dateText(addedAtMs),

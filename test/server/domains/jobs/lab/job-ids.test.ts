@@ -123,7 +123,7 @@ story("wrong arguments are rejected by name, and change nothing", async ({ kv })
     ["id", () => jobs.retryFailed({ id: null as never })],
     ["options", () => jobs.retryFailed("a" as never)],
     ["jobId", () => jobs.retryFailed({ jobId: "a", signal: undefined } as never)],
-    ["state", () => jobs.list("finished" as never).next()],
+    ["state", () => jobs.list("done" as never).next()],
     ["limit", () => jobs.list("due", { limit: -1 }).next()],
     ["options", () => jobs.limit(undefined as never)],
     ["max", () => jobs.limit({ max: 0, per: "1s" })],
