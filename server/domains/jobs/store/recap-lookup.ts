@@ -120,7 +120,7 @@ export async function findRecaps(
       if (latestMs < (query.sinceMs ?? 0)) return { ok: true, recaps: found, next: null };
       end = placeIn(nameOfSheet(row));
       const unread = end === resumed ? recaps.slice(0, Number(left)) : recaps;
-      for (const [at, recap] of [...unread.entries()].reverse()) {
+      for (const [at, recap] of [...unread.entries()].toReversed()) {
         if (!matches(query, recap)) continue;
         bytes += recapBytes(recap);
         const next = `${end}.${at}`;
