@@ -9,7 +9,9 @@ import type { Failure } from "../../../../server/store/failure.ts";
 
 /** A store that gives these answers in turn: a number of deleted keys, or the code of a failure. */
 function storeWith(answers: (number | Failure["code"])[], stores: readonly CommandStore[] = []) {
-  const send = async () => {
+  const unreadable = { ok: false, code: "forbidden", detail: "" };
+  const send = async ({ method }: { readonly method: string }) => {
+    if (method === "GET") return unreadable;
     const next = answers.shift();
     if (typeof next !== "number")
       return { ok: false, code: next, detail: next, outcome: "not_applied" };
@@ -19,6 +21,7 @@ function storeWith(answers: (number | Failure["code"])[], stores: readonly Comma
   const signalAfter = () => new AbortController().signal;
   return {
     send,
+    list: async () => unreadable,
     signalAfter,
     shards: async () => ({ ok: true, stores }),
   } as unknown as CommandStore;

@@ -30,6 +30,7 @@ import { checkRecords } from "./record-checks.ts";
 import { DebounceOrder, RecordRules, recordsIn } from "./record-rules.ts";
 import { partMigrationKey } from "../../../../../server/domains/jobs/state/part-migration.ts";
 import { isOfRecaps } from "./recap-checks.ts";
+import { addressOf } from "../../../../../server/state/rows/addressed-rows.ts";
 
 /** Keeps the bytes of each put, as a replica does until its next flush. So the caches of records and orders know them. */
 class UnflushedRows extends MapRows {
@@ -103,6 +104,9 @@ function textOf(value: unknown, { hasRevisions = false } = {}): string[] {
     return `${Buffer.from(field.subarray(0, 400)).toString()} (${field.length})`;
   };
   const json = JSON.stringify(value, function (this: Record<string, unknown>, name) {
+    // An expiry names the hidden row of a part.
+    if (this["op"] === "expired" && name === "keys")
+      return (this[name] as string[]).map(addressOf).sort();
     // A range counts a record once, and a job in keys twice.
     return this["op"] === "deleteRange" && name === "deleted" ? null : shown(name, this[name]);
   });
