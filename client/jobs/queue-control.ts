@@ -18,6 +18,8 @@ export interface QueueStatus {
   readonly oldestDueMs: number;
   readonly paused: boolean;
   readonly limit: { readonly max: number; readonly perMs: number } | null;
+  /** The rate limit of each group that has no limit of its own. Missing if the queue has no such limit. */
+  readonly groupLimit?: { readonly max: number; readonly perMs: number };
   /** Maximum number of taken jobs. Missing if the queue has no such limit. */
   readonly concurrency?: number;
   /** The part of `due` that waits for earlier jobs of a group. Missing if it is 0. */
@@ -47,6 +49,7 @@ export async function fetchStatus(requests: QueueRequests): Promise<QueueStatus>
   if (typeof json["delayed"] !== "number") throw notOfNode();
   const { due, delayed, taken, failed, oldestDueMs, paused, limit, concurrency, waitingInGroups } =
     json as unknown as QueueStatus;
+  const { groupLimit } = json as unknown as QueueStatus;
   return {
     due,
     delayed,
@@ -55,6 +58,7 @@ export async function fetchStatus(requests: QueueRequests): Promise<QueueStatus>
     oldestDueMs,
     paused,
     limit,
+    ...(groupLimit !== undefined && { groupLimit }),
     ...(concurrency !== undefined && { concurrency }),
     ...(waitingInGroups !== undefined && { waitingInGroups }),
     ...(json["records"] !== undefined && { records: recordsIn(json["records"]) }),
@@ -76,11 +80,12 @@ function recordsIn(json: unknown): RecordStatus {
 export function putLimit(
   requests: QueueRequests,
   rate: QueueRate | null,
+  query: Readonly<Record<string, string>> = {},
 ): Promise<{ readonly revision: number }> {
-  if (rate === null) return requests.write({ method: "DELETE", action: "limit" });
+  if (rate === null) return requests.write({ method: "DELETE", action: "limit", query });
   const { max, per } = checkOptions("the rate of jobs.limit", rate);
   const body = { max, per: `${millisecondsOf(per, "per", "not_applied")}ms` };
-  return requests.write({ method: "PUT", action: "limit", body });
+  return requests.write({ method: "PUT", action: "limit", query, body });
 }
 
 export function putConcurrency(

@@ -154,7 +154,6 @@ export class EffectInputs {
       throw this.#bad("`at` and `delay` are both given; give one of them");
     const retryMs = retry === undefined ? undefined : this.#pausesMs(retry);
     const delayMs = delay === undefined ? 0 : this.delayMs(delay);
-    if (delayMs > 0 && others.group !== undefined) throw this.#bad("`group` allows no `delay`");
     return { delayMs, retryMs, others };
   }
 

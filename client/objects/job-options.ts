@@ -81,9 +81,9 @@ function checkForm(option: JobOption, json: unknown): void {
   }
 }
 
-function checkJobGroup({ group, groupMax, at, priority }: AnyJobOptions): void {
+function checkJobGroup({ group, groupMax, priority }: AnyJobOptions): void {
   if (group === undefined) check(groupMax === undefined, "groupMax", "needs a `group`");
-  else check(at === undefined && !priority, "group", "allows neither `at` nor a `priority`");
+  else check(!priority, "group", "allows no `priority`");
 }
 
 function checkId({ id, idUntil, keepId = 0 }: AnyJobOptions): void {

@@ -45,8 +45,8 @@ export interface AddOptions {
 
 export interface GroupOptions {
   /**
-   * The groups of a queue take turns, and the jobs of a group are taken in the order of adding. A group has the form of an `id`. Not
-   * together with `delay`, `at` or a `priority` other than 0.
+   * The groups of a queue take turns, and the jobs of a group are taken in the order of adding. A group has the form of an `id`. A job
+   * with `delay` or `at` joins the end of its group at that time of day. Not together with a `priority` other than 0.
    */
   readonly group?: JobId;
   /**
@@ -157,8 +157,8 @@ export const jobOptionTable = {
     label: "NAME",
     isStored: true,
     description:
-      "The groups of a queue take turns, and the jobs of a group are taken in the order of adding. Not with `delay`, `at` or `priority`.",
-    help: "groups take turns, and the jobs of a group are taken in their order",
+      "The groups of a queue take turns, and the jobs of a group are taken in the order of adding. A job with `delay` or `at` joins the end of its group when it is due. Not with `priority`.",
+    help: "a group of the queue; groups take turns, and keep their jobs in order",
   },
   groupMax: {
     kind: "count",

@@ -21,7 +21,8 @@ import {
   type TokenParts,
 } from "../../server/domains/jobs/state/job-rows.ts";
 import { queueOfGateRow, usedKey } from "../../server/domains/jobs/state/job-gate.ts";
-import { laneOfState } from "../../server/domains/jobs/state/job-groups.ts";
+import { isGroupTakesKey } from "../../server/domains/jobs/state/group-gates.ts";
+import { laneOfState, waitsForGate } from "../../server/domains/jobs/state/job-groups.ts";
 import { isJobState } from "../../server/domains/jobs/state/job-migration.ts";
 import { jobStateIn } from "../../server/domains/jobs/state/job-state.ts";
 import { heldIdOf } from "../../server/domains/jobs/state/reused-ids.ts";
@@ -216,7 +217,7 @@ export class JobWriter implements Batches {
     if (queue === null || !fitsLayout(queue, this.#store.layout))
       return this.#batches.add(entry, line);
     // The recent takes have the times of another log, and must not replace the takes of this cluster.
-    if (entry.key === usedKey(queue)) return;
+    if (entry.key === usedKey(queue) || isGroupTakesKey(entry.key)) return;
     // The steps of a failed job stay in its first queue.
     const isKept = (each: string): boolean =>
       this.#keptValueKeys.has(jobValueKey(each, page?.id ?? ""));
@@ -313,10 +314,14 @@ export class JobWriter implements Batches {
     ];
   }
 
-  async #dueMsOf({ queue, lane, dueMs, ordinal, entry }: HeldJob, wallMs: number): Promise<number> {
+  async #dueMsOf(job: HeldJob, wallMs: number): Promise<number> {
+    const { queue, lane, dueMs, ordinal, entry } = job;
     if (isWallLane(lane)) return dueMs;
     const timeMs = await this.#clock.timeMs(queue);
-    if (timeMs !== null && entry.dueInMs !== undefined) return timeMs + entry.dueInMs;
+    // The gate of its group decides again. With a delay, the later jobs of that group would pass the job.
+    const { dueInMs } = entry;
+    const isEarlier = (dueInMs ?? 0) > 0 && waitsForGate(job, jobStateIn(entry.value));
+    if (timeMs !== null && dueInMs !== undefined) return timeMs + (isEarlier ? -1 : dueInMs);
     const sourceMs = this.#sourceTimesMs.get(queue);
     if (timeMs !== null && sourceMs !== undefined && ordinal > 0) return timeMs + dueMs - sourceMs;
     // An older export does not say what remains. The wall clock is the best guess for the time of its cluster.

@@ -15,7 +15,6 @@ import {
   type TransactionOperation,
   leasedKeysMax,
   leaseKeysMax,
-  transactionOf,
 } from "../../server/state/commands/transaction.ts";
 import {
   streamOperation,
@@ -231,12 +230,15 @@ const ofQueues: readonly (readonly TransactionOperation[])[] = [
   [{ op: "delete", key: page.key }],
   [added("key")],
   [putOf("p/job/a", "")],
+  [{ ...added("b"), state: utf8('{"attempt":0,"group":"closed"}') }],
 ];
 
-/** A job with a page, a key in the place of a job, and more parts than a deletion can pass. */
+/** A job with a page, a closed group, a key in the place of a job, and more parts than a deletion can pass. */
 function rowsWithQueue(): MapRows {
   const rows = new MapRows(new Map());
-  const command = transactionOf([], added("a"));
+  const close = { queue: "p", group: "closed", change: "close", limit: null } as const;
+  const then = [added("a"), { op: "changeJobGroup", ...close } as const];
+  const command = { op: "transaction", conditions: [], then, otherwise: [] } as const;
   const entry = { index: index(1), timeMs: 1 };
   execute(rows, new MapRequests(), { command, entry, rules: newestRules() });
   for (const row of [page, { key: "p/job/key", ...plain }]) rows.put(row, index(1));

@@ -12,6 +12,9 @@ import {
 import { keySize } from "../../state/keys/row-sizes.ts";
 import type { TransactionRun } from "../../state/keys/transaction-run.ts";
 import { contentCodec, moveCodec, putJobForms, tokenCodec } from "./state/job-codecs.ts";
+import { jobGroupOperations } from "./state/group-operations.ts";
+import { jobsOf } from "./state/job-access.ts";
+import { jobStateIn } from "./state/job-state.ts";
 import { keepJobHistory } from "./state/job-history.ts";
 import {
   exchangeJobsMax,
@@ -52,6 +55,7 @@ const timed = { timeOfDaySince: "queue-parts" } as const;
 const writing = (prefix: string): Right => ({ action: "write", prefix });
 
 export const jobOperations: LogOperations<AnyJobOperation> = {
+  ...jobGroupOperations,
   putJob: {
     ...rehearsedJob,
     ...timed,
@@ -70,7 +74,12 @@ export const jobOperations: LogOperations<AnyJobOperation> = {
     fitsInBatch: true,
     failsEarly: true,
     // Jobs with new ids have different keys too.
-    cannotFail: ({ placing }) => placing?.hasNewId === true,
+    cannotFail: ({ queue, state, placing }, rows) =>
+      placing?.hasNewId === true && jobsOf(rows)?.isOfClosedGroup?.(queue, state) !== true,
+    needsFeature: ({ token, state }) =>
+      token.startsWith("_r") && jobStateIn(state).group !== undefined
+        ? { feature: "queue-parts", subject: "a delayed job in a group" }
+        : null,
     json: { result: ({ isAdded }) => ({ added: isAdded }) },
   },
   nextJobs: {
@@ -179,6 +188,14 @@ export const jobOperations: LogOperations<AnyJobOperation> = {
 export const jobRejections: Rejections<"jobs"> = {
   jobLost: { code: 12, field: "token", text: () => lostJob.detail },
   jobUnknown: { code: 13, failure: "not_found", field: "id", text: () => unknownJob.detail },
+  // With this failure, a client sends the other jobs of a shared request again, and a step is not retried.
+  groupClosed: {
+    code: 45,
+    failure: "bad_request",
+    field: "group",
+    text: () =>
+      "the group of the job was deleted, and takes no job; to use it again, resume the group",
+  },
   stepStored: {
     code: 14,
     field: "name",

@@ -58,8 +58,8 @@ export interface LogOperation<T, Own> extends EncodedOperation<T, Own>, WorkNeed
   readonly timeOfDaySince?: Feature;
   /** It can fail only before its first change. So it needs no overlay if it is the only write of its transaction. */
   readonly failsEarly?: boolean;
-  /** It cannot fail. A transaction needs no overlay if all its operations are of this kind, and pass this test. */
-  readonly cannotFail?: (operation: T) => boolean;
+  /** It cannot fail. A transaction needs no overlay if all its operations are of this kind, and pass this test on the rows before it. */
+  readonly cannotFail?: (operation: T, rows: Rows) => boolean;
   /** Whether it runs before the other operations. Its result keeps its position. */
   readonly runsFirst?: (run: TransactionRun) => boolean;
   /** Is called if the operation is in `then`, and a condition does not hold. A failure keeps `otherwise` from running. */

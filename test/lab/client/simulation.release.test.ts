@@ -99,7 +99,11 @@ test("groups keep their order and their limits, and strand no job", async () => 
     hashOf: null,
     states: [
       ...["kill", "outage", "lose", "isolate"].map((fault) => `fault: ${fault}`),
-      ...["a job keeps its place in a group across attempts", "jobs of a group run together"],
+      ...[
+        "a job keeps its place in a group across attempts",
+        "a group reaches its rate limit",
+        "jobs of a group run together",
+      ],
       ...["a failed job joins its group again", "a worker dies with a job"],
     ],
     seedsMin: 2 * groupAims.length,

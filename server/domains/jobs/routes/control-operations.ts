@@ -4,11 +4,13 @@ import * as v from "valibot";
 import { writtenKind } from "../../../api/operations/answer-kinds.ts";
 import { operation, ownCommand } from "../../../api/operations/command.ts";
 import { booleanField, durationField } from "../../../api/operations/common-fields.ts";
-import { jobIdField } from "../store/job-fields.ts";
-import type { HttpOperation } from "../../../api/operations/operation.ts";
+import { changeJobGroup } from "../store/group-control.ts";
+import { jobGroupField, jobIdField } from "../store/job-fields.ts";
+import type { JobWrite } from "../store/job-port.ts";
+import type { HttpOperation, Reach } from "../../../api/operations/operation.ts";
 import { revisionField } from "../../../api/operations/read-fields.ts";
 import { sendOperation } from "../../../api/operations/sending.ts";
-import { concurrencyMax } from "../state/job-gate.ts";
+import { concurrencyMax, type RateLimit } from "../state/job-gate.ts";
 import { badRequest, notApplied, partlyApplied } from "../../../store/failure.ts";
 import {
   countField,
@@ -31,10 +33,49 @@ const changed = writtenKind(
   namedObject("ChangedQueue", { revision: natural }),
 );
 
+const ofGroup = { group: optionalField(jobGroupField, "Changes only this group of the queue.") };
+const groupFlag = { group: "change only this group" };
+
+const ofGroups = {
+  ...ofGroup,
+  eachGroup: optionalField(
+    booleanField,
+    "With `true`, changes the limit of each group that has no limit of its own.",
+  ),
+};
+const groupsFlags = { ...groupFlag, eachGroup: "change the limit of each group without its own" };
+
+interface Target {
+  readonly queue: string;
+  readonly group?: string | undefined;
+  readonly eachGroup?: boolean | undefined;
+}
+
+type ChangingCall = Reach & { readonly once: JobWrite };
+
+function changePause({ queue, group }: Target, change: "pause" | "resume", call: ChangingCall) {
+  const access = accessTo(queue, call);
+  if (group === undefined) return setPause(access, change === "pause", call.once);
+  return changeJobGroup(access, { group, change, limit: null }, call.once);
+}
+
+async function changeLimit(
+  { queue, group, eachGroup = false }: Target,
+  limit: RateLimit | null,
+  call: ChangingCall,
+) {
+  const access = accessTo(queue, call);
+  if (group === undefined && !eachGroup) return setLimit(access, limit, call.once);
+  if (group !== undefined && eachGroup)
+    return badRequest("`group` and `eachGroup` are both given; give one of them", "eachGroup");
+  return changeJobGroup(access, { group: group ?? null, change: "limit", limit }, call.once);
+}
+
 /** The command that changes a setting of a queue, and says `done`. */
 const changing = (name: string, help: string, done: string) => ({
   name,
   help,
+  flags: groupFlag,
   reply: (answer: { revision: number }) => reply(`${done}, revision ${answer.revision}`, answer),
 });
 
@@ -188,18 +229,20 @@ export const pauseQueue = operation({
   summary: "Lets no worker take a job. Jobs can still be added and finished",
   route: "POST /v1/jobs/{queue}/pause",
   path: ofQueue,
+  query: ofGroup,
   answer: changed,
-  run: (_, { queue }, call) => setPause(accessTo(queue, call), true, call.once),
+  run: (_, target, call) => changePause(target, "pause", call),
   command: changing("job pause", "Let no worker take a job", "paused"),
 });
 
 export const resumeQueue = operation({
   id: "resumeQueue",
-  summary: "Ends the pause of a queue",
+  summary: "Ends the pause of a queue or of a group. A deleted group takes jobs again",
   route: "POST /v1/jobs/{queue}/resume",
   path: ofQueue,
+  query: ofGroup,
   answer: changed,
-  run: (_, { queue }, call) => setPause(accessTo(queue, call), false, call.once),
+  run: (_, target, call) => changePause(target, "resume", call),
   command: changing("job resume", "End the pause of a queue", "resumed"),
 });
 
@@ -210,6 +253,7 @@ export const limitQueue = operation({
   summary: "Limits the rate at which all workers of a queue together take jobs",
   route: "PUT /v1/jobs/{queue}/limit",
   path: ofQueue,
+  query: ofGroups,
   body: {
     component: "RateLimit",
     fields: {
@@ -218,14 +262,14 @@ export const limitQueue = operation({
     },
   },
   answer: changed,
-  run: (_, { queue, max, per }, call) =>
-    setLimit(accessTo(queue, call), { max, perMs: per }, call.once),
+  run: (_, { max, per, ...target }, call) => changeLimit(target, { max, perMs: per }, call),
   command: {
     name: "job limit",
     help: "Let all workers together take at most MAX jobs in any TIME",
     example: "job limit mail 100 1m",
     fields: { max: withTraits(takesMax, { label: "MAX" }) },
     words: ["queue", "max", "per"],
+    flags: groupsFlags,
     reply: (answer, { max, per }) =>
       reply(`at most ${limitText({ max, perMs: per })}, revision ${answer.revision}`, answer),
   },
@@ -236,9 +280,10 @@ export const unlimitQueue = operation({
   summary: "Removes the rate limit of a queue",
   route: "DELETE /v1/jobs/{queue}/limit",
   path: ofQueue,
+  query: ofGroups,
   answer: changed,
-  run: (_, { queue }, call) => setLimit(accessTo(queue, call), null, call.once),
-  command: changing("job unlimit", "Remove the rate limit", "no limit"),
+  run: (_, target, call) => changeLimit(target, null, call),
+  command: { ...changing("job unlimit", "Remove the rate limit", "no limit"), flags: groupsFlags },
 });
 
 const takenMax = countField(1, concurrencyMax);

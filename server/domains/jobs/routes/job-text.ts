@@ -70,12 +70,13 @@ export function factsReply(
 }
 
 /** Empty for a job without a group. */
-function jobGroupText({ group, groupMax, waitsInGroup, holdsUp }: ShownJob): string {
+function jobGroupText({ group, groupMax, waitsInGroup, heldByGroup, holdsUp }: ShownJob): string {
   if (group === undefined) return "";
   const facts = [
     renderKey(group),
     groupMax !== undefined && `at most ${groupMax} at a time`,
     waitsInGroup === true && "waits for earlier jobs",
+    heldByGroup === true && "waits for the limit or the pause of the group",
     holdsUp !== undefined && `holds up ${counted(holdsUp, "job", "jobs")}`,
   ];
   return facts.filter(Boolean).join(", ");

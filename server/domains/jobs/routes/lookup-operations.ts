@@ -14,7 +14,7 @@ import type { HttpOperation } from "../../../api/operations/operation.ts";
 import { documented, namedObject, natural, optionalField } from "../../../store/field.ts";
 import { renderTime } from "../../../store/format/time-text.ts";
 import { clocksOf } from "../store/job-surroundings.ts";
-import { cursorField, nextCursor, ofQueue } from "../store/fields.ts";
+import { cursorField, nextCursor, ofQueue, rateLimit } from "../store/fields.ts";
 import { infoOf, jobInfo, listedStates, type JobInfo } from "../store/job-info.ts";
 import { awaitJobEnd, findJob, type StoredJob } from "../store/job-lookup.ts";
 import { jobStateIn } from "../state/job-state.ts";
@@ -22,6 +22,7 @@ import { linesIn } from "../state/step-pages.ts";
 import { hashOfLink } from "../state/step-records.ts";
 import { readPages, recordsIn } from "../store/stored-steps.ts";
 import { factsReply, limitText, recordsText } from "./job-text.ts";
+import { defaultOfGroups } from "../store/group-control.ts";
 import { findNewestJob } from "../store/named-jobs.ts";
 import { accessTo, type QueueAccess } from "../store/queue-access.ts";
 import { heldUpBy, listJobs, statusOf } from "../store/queue-survey.ts";
@@ -111,7 +112,11 @@ export const queueStatus = operation({
         "The time for which the oldest due job or schedule has been due.",
       ),
       paused: v.boolean(),
-      limit: v.nullable(v.object({ max: natural, perMs: natural })),
+      limit: v.nullable(rateLimit),
+      groupLimit: optionalField(
+        rateLimit,
+        "The rate limit of each group that has no limit of its own, if the queue has one.",
+      ),
       concurrency: optionalField(natural, "Maximum number of taken jobs, if the queue has one."),
       waitingInGroups: optionalField(
         natural,
@@ -133,7 +138,9 @@ export const queueStatus = operation({
     const status = await statusOf(access);
     if (!status.ok) return status;
     const recaps = await recapStatusOf(access);
-    return recaps.ok ? { ...status, queue, records: recaps.records } : recaps;
+    if (!recaps.ok) return recaps;
+    const ofGroups = await defaultOfGroups(access);
+    return ofGroups.ok ? { ...status, ...ofGroups, queue, records: recaps.records } : ofGroups;
   },
   command: {
     name: "job status",
@@ -152,6 +159,7 @@ export const queueStatus = operation({
         oldest: oldestDueMs === 0 ? "" : `due for ${renderTime(oldestDueMs)}`,
         paused: paused ? "yes" : "no",
         limit: limit === null ? "none" : limitText(limit),
+        groups: status.groupLimit === undefined ? "" : `${limitText(status.groupLimit)} for each`,
         "at once": status.concurrency === undefined ? "" : `at most ${status.concurrency}`,
         records: status.records === undefined ? "" : recordsText(status.records),
       };

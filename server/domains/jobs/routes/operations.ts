@@ -24,6 +24,7 @@ import { jobBatchOperations } from "./batch-operations.ts";
 import { concurrencyCommand, controlOperations, retryCommand } from "./control-operations.ts";
 import { jobLease, ofQueue, takenJob, takenJobJson, ttlHelp, waitHelp } from "../store/fields.ts";
 import { keepJobHistory } from "./history-operation.ts";
+import { groupCommands, groupOperations } from "./group-operations.ts";
 import { jobsOf } from "../store/job-queues.ts";
 import { lookupCommands } from "./lookup-commands.ts";
 import { lookupOperations } from "./lookup-operations.ts";
@@ -180,7 +181,7 @@ const otherPaths = (action: string): PathPrefix => ({
     ok: false,
     code: "not_found",
     detail:
-      "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/add, QUEUE/next, QUEUE/back, QUEUE/job, QUEUE/list, QUEUE/status, QUEUE/retry, QUEUE/records, QUEUE/rerun, QUEUE/delete, QUEUE/pause, QUEUE/resume, QUEUE/limit, QUEUE/concurrency, QUEUE/schedule, QUEUE/schedules, QUEUE/steps, QUEUE/signal, QUEUE/lost, QUEUE/TOKEN, QUEUE/TOKEN/renew, QUEUE/TOKEN/suspend or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
+      "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/add, QUEUE/next, QUEUE/back, QUEUE/job, QUEUE/list, QUEUE/status, QUEUE/retry, QUEUE/records, QUEUE/rerun, QUEUE/delete, QUEUE/pause, QUEUE/resume, QUEUE/limit, QUEUE/concurrency, QUEUE/group, QUEUE/groups, QUEUE/schedule, QUEUE/schedules, QUEUE/steps, QUEUE/signal, QUEUE/lost, QUEUE/TOKEN, QUEUE/TOKEN/renew, QUEUE/TOKEN/suspend or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
   },
 });
 
@@ -235,6 +236,8 @@ export const jobDeclarations: readonly Declaration[] = [
     ...scheduleOperations,
   ].map(onShardOfQueue),
   schedulesCommand,
+  ...groupOperations.map(onShardOfQueue),
+  ...groupCommands,
   keepJobHistory,
   findRecords,
   ...[finishJob, ...jobBatchOperations].map(onShardOfQueue),

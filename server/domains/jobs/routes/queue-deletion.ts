@@ -56,6 +56,11 @@ const partsOf = (name: string): Part[] =>
         // The pages of a job go with that job.
         keysOf: ({ key }, isJob) => (isJob(key) !== isLeftByJob(key) ? [key] : []),
       },
+      // The end of a job with progress may add a row to the next part (`../state/left-progress.ts`).
+      {
+        prefix: progressPrefix(queue),
+        keysOf: ({ key, contentType }) => (contentType === progressType ? [key] : []),
+      },
       {
         prefix: duePrefix(queue),
         // A group releases its next job into the lane that sorts first, so that lane must be deleted last.
@@ -71,10 +76,6 @@ const partsOf = (name: string): Part[] =>
         prefix: receipts,
         keysOf: ({ key, contentType }) =>
           contentType === receiptType && !key.includes("/", receipts.length) ? [key] : [],
-      },
-      {
-        prefix: progressPrefix(queue),
-        keysOf: ({ key, contentType }) => (contentType === progressType ? [key] : []),
       },
     ];
   });

@@ -16,7 +16,7 @@
  *
  * All jobs of an id share one key for their progress. It is deleted when the next job to run is a new one.
  *
- * A group of one would order the jobs too, but a group allows neither a delay nor a priority.
+ * A group of one would order the jobs too, but a group allows no priority.
  */
 
 import { progressPrefix, progressType } from "../../../../client/wire/job-progress.ts";
@@ -294,6 +294,12 @@ function addFields(jobs: Jobs, job: Job, fields: Partial<JobState>, revision: In
   jobs.change(job, jobAt(job, { ...job, state }, revision));
 }
 
-const waitsBehindDeferred = ({ lane, state }: Job, all: readonly Job[]): boolean =>
-  isInJobGroupLane(lane) &&
+const waitsBehindDeferred = (job: Job, all: readonly Job[]): boolean =>
+  isInJobGroupLane(job.lane) && isPlaceKept(job, all);
+
+/** Rule 3. Such a job must not wait in the lane of its group. */
+export const runsInPlaceOfDeferred = (jobs: JobReader, job: Job): boolean =>
+  job.state.id !== undefined && isPlaceKept(job, sequenceOf(jobs, job));
+
+const isPlaceKept = ({ state }: Job, all: readonly Job[]): boolean =>
   all.some((each) => isDeferred(each) && !isApart(each) && each.state.group === state.group);

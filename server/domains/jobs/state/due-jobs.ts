@@ -52,10 +52,19 @@ export function chooseJobs(
   const room = Math.min(gate?.room ?? take, max === null ? take : freePlaces(rows, queue, max));
   if (room === 0) return { tokens: [], count: 0, schedules: [], gate };
   const clocks = { logMs: rows.timeMs, wallMs };
-  const due = (lane: string, count: number): string[] =>
-    jobs.first(queue, dueTokensOf(lane, clocks), count);
-  const schedules = due(scheduleLane, schedulesMax);
+  const schedules = jobs.first(queue, dueTokensOf(scheduleLane, clocks), schedulesMax);
   const count = Math.min(take, room, exchangeJobsMax - schedules.length);
+  return { tokens: firstDue(jobs, { queue, clocks }, count), count, schedules, gate };
+}
+
+/** The tokens of the first `count` due jobs. */
+export function firstDue(
+  jobs: JobReader,
+  { queue, clocks }: { readonly queue: string; readonly clocks: JobClocks },
+  count: number,
+): string[] {
+  const due = (lane: string, left: number): string[] =>
+    jobs.first(queue, dueTokensOf(lane, clocks), left);
   const dueInMs = (token: string): number => dueInMsOf(partsOfToken(token) as TokenParts, clocks);
   const tokens: string[] = [];
   for (const priority of prioritiesOf(jobs, queue)) {
@@ -66,7 +75,7 @@ export function chooseJobs(
       tokens.push(...[...delayed, ...dated].sort((a, b) => dueInMs(a) - dueInMs(b)).slice(0, left));
     if (tokens.length === count) break;
   }
-  return { tokens, count, schedules, gate };
+  return tokens;
 }
 
 /** The priorities that may have jobs, the highest first. */

@@ -1,6 +1,7 @@
 /** The table through which operations read and change jobs. `job-table.ts` stores it, and `job-overlay.ts` collects its changes. */
 
 import type { Rows, Table } from "../../../state/rows/rows.ts";
+import type { JobGroups } from "./job-groups.ts";
 import type { Job } from "./job-record.ts";
 import type { JobReader } from "./stored-jobs.ts";
 import { must } from "../../../base/assert.ts";
@@ -9,8 +10,10 @@ import type { NewRecap, RecapSettings } from "./recaps.ts";
 export interface Jobs extends JobReader, Table {
   /** Adds, moves or removes a job. `before` is the job as it is stored. */
   change(before: Job | null, after: Job | null): void;
-  /** Makes the next jobs of groups due before the end of the entry, and returns their tokens. */
+  /** Makes the next jobs of groups due before the end of the entry, and returns the tokens of the due ones. */
   releaseJobGroups(): readonly string[];
+  /** Missing in an overlay, and under rules in which groups have no settings. */
+  readonly groups?: JobGroups | undefined;
   /** The jobs that the running transaction has removed. Only one with several operations knows them. */
   readonly removed: readonly Job[];
   /** As they were at the first call in this entry. */

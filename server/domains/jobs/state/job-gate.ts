@@ -23,12 +23,14 @@ export const limitKey = (queue: string): string => dueKey(queue, "_limit");
 export const concurrencyKey = (queue: string): string => dueKey(queue, "_concurrency");
 export const usedKey = (queue: string): string => dueKey(queue, "_used");
 
-/** The queue of any of these keys. Null for all other keys. */
-export const queueOfGateRow = (key: string): string | null =>
-  /^(.+)\/due\/_(?:paused|limit|concurrency|used|ended)$/s.exec(key)?.[1] ?? null;
+/** The queue of any of these keys, or of a row of its groups (`group-gates.ts`, `left-progress.ts`). Null for all other keys. */
+export const queueOfGateRow = (key: string): string | null => gateRowForm.exec(key)?.[1] ?? null;
+
+const gateRowForm =
+  /^(.+)\/due\/_(?:paused|limit|concurrency|used|ended|group\.all|(?:group|takes)\.[\da-f]{32}|progress\.[\da-f]{32}\.[\w-]{1,64})$/s;
 
 export const isGateKey = (key: string): boolean =>
-  /\/due\/_(?:paused|limit|concurrency)$/.test(key);
+  /\/due\/_(?:paused|limit|concurrency|group\.(?:all|[\da-f]{32}))$/.test(key);
 
 export interface RateLimit {
   /** Maximum number of takes in any window of `perMs`. */
@@ -43,10 +45,13 @@ const slotsPerWindow = 32;
 
 const encoder = new TextEncoder();
 
-export function limitIn(row: Pick<Row, "value"> | null): RateLimit | null {
-  const { max, perMs } = ((row && decodeJson(row.value)) ?? {}) as Record<string, unknown>;
+export function rateLimitOf(json: unknown): RateLimit | null {
+  const { max, perMs } = (json ?? {}) as Record<string, unknown>;
   return isCount(max) && isCount(perMs) && max > 0 && perMs > 0 ? { max, perMs } : null;
 }
+
+export const limitIn = (row: Pick<Row, "value"> | null): RateLimit | null =>
+  rateLimitOf(row && decodeJson(row.value));
 
 /** The highest limit on taken jobs. An exchange reads one small row for each taken job. */
 export const concurrencyMax = 10_000;
@@ -59,61 +64,80 @@ export function concurrencyIn(row: Pick<Row, "value"> | null): number | null {
 export const isTakes = (json: unknown): json is Takes =>
   Array.isArray(json) && json.length === 2 && json.every(isCount);
 
-export class JobGate {
-  readonly isPaused: boolean;
-  readonly limit: RateLimit | null;
-  /** Maximum number of taken jobs. `room` and `openMs` do not include this limit. */
-  readonly concurrency: number | null;
-  readonly #queue: string;
+/** The takes that count for a rate limit at one log time. */
+export class RecentTakes {
+  readonly limit: RateLimit;
   readonly #nowMs: number;
-  readonly #used: readonly Takes[] = [];
+  readonly #used: readonly Takes[];
 
-  /** `nowMs` is the time of the log. */
-  constructor(queue: string, get: (key: string) => Row | null, nowMs: number) {
-    this.#queue = queue;
+  constructor(limit: RateLimit, row: Pick<Row, "value"> | null, nowMs: number) {
+    this.limit = limit;
     this.#nowMs = nowMs;
-    this.isPaused = get(pausedKey(queue)) !== null;
-    this.limit = limitIn(get(limitKey(queue)));
-    this.concurrency = concurrencyIn(get(concurrencyKey(queue)));
-    const row = this.limit && get(usedKey(queue));
     const json = row && decodeJson(row.value);
-    if (this.limit === null || !Array.isArray(json)) return;
-    const { perMs } = this.limit;
+    const all = Array.isArray(json) ? json.filter(isTakes) : [];
     // After an import, the times may come from another cluster, and be far ahead.
-    this.#used = json.filter(isTakes).filter(([timeMs]) => Math.abs(nowMs - timeMs) < perMs);
+    this.#used = all.filter(([timeMs]) => Math.abs(nowMs - timeMs) < limit.perMs);
   }
 
-  /** The number of jobs that may be taken now. */
-  get room(): number {
-    return this.isPaused ? 0 : Math.max(0, this.#left);
+  /** The number of further takes. It is negative after the limit was lowered. */
+  get left(): number {
+    return this.#used.reduce((left, [, count]) => left - count, this.limit.max);
   }
 
-  /** The log time from which a job may be taken. Infinity during a pause. */
+  /** The log time from which a job may be taken. */
   get openMs(): number {
-    if (this.isPaused) return Infinity;
-    let [left, openMs] = [this.#left, 0];
+    let [left, openMs] = [this.left, 0];
     for (const [timeMs, count] of this.#used) {
       if (left > 0) break;
       left += count;
-      openMs = timeMs + (this.limit?.perMs ?? 0);
+      openMs = timeMs + this.limit.perMs;
     }
     return openMs;
   }
 
-  get #left(): number {
-    return this.#used.reduce((left, [, count]) => left - count, this.limit?.max ?? Infinity);
-  }
-
-  /** The row that records `count` further takes. Null if nothing has to be recorded. */
-  rowAfter(count: number): NewRow | null {
-    if (this.limit === null || count === 0) return null;
+  /** The value that records `count` further takes. */
+  bytesAfter(count: number): Uint8Array {
     const slotMs = Math.ceil(this.limit.perMs / slotsPerWindow);
     const slotBeganMs = this.#nowMs - (this.#nowMs % slotMs);
     const earlier = this.#used.filter(([timeMs]) => timeMs < slotBeganMs);
     const inSlot = this.#used
       .filter(([timeMs]) => timeMs >= slotBeganMs)
       .reduce((sum, [, each]) => sum + each, count);
-    const value = encoder.encode(JSON.stringify([...earlier, [this.#nowMs, inSlot]]));
+    return encoder.encode(JSON.stringify([...earlier, [this.#nowMs, inSlot]]));
+  }
+}
+
+export class JobGate {
+  readonly isPaused: boolean;
+  readonly limit: RateLimit | null;
+  /** Maximum number of taken jobs. `room` and `openMs` do not include this limit. */
+  readonly concurrency: number | null;
+  readonly #queue: string;
+  readonly #takes: RecentTakes | null;
+
+  /** `nowMs` is the time of the log. */
+  constructor(queue: string, get: (key: string) => Row | null, nowMs: number) {
+    this.#queue = queue;
+    this.isPaused = get(pausedKey(queue)) !== null;
+    this.limit = limitIn(get(limitKey(queue)));
+    this.concurrency = concurrencyIn(get(concurrencyKey(queue)));
+    this.#takes = this.limit && new RecentTakes(this.limit, get(usedKey(queue)), nowMs);
+  }
+
+  /** The number of jobs that may be taken now. */
+  get room(): number {
+    return this.isPaused ? 0 : Math.max(0, this.#takes?.left ?? Infinity);
+  }
+
+  /** The log time from which a job may be taken. Infinity during a pause. */
+  get openMs(): number {
+    return this.isPaused ? Infinity : (this.#takes?.openMs ?? 0);
+  }
+
+  /** The row that records `count` further takes. Null if nothing has to be recorded. */
+  rowAfter(count: number): NewRow | null {
+    if (this.#takes === null || count === 0) return null;
+    const value = this.#takes.bytesAfter(count);
     return { key: usedKey(this.#queue), value, contentType: "application/json" };
   }
 }

@@ -66,7 +66,11 @@ export class JobKeys extends JobView {
   get #open(): { readonly table: JobTable; readonly observers: JobObservers } {
     if (this.#parts !== null) return this.#parts;
     const observers = new JobObservers(this, this.#entry.revision, this.#rules);
-    const entry = { revision: this.#entry.revision, unwatched: this.#hidden };
+    const entry = {
+      revision: this.#entry.revision,
+      unwatched: this.#hidden,
+      hasParts: this.#rules.hasParts,
+    };
     const table = new JobTable({ rows: this.#rows, ...entry, observer: observers });
     return (this.#parts = { table, observers });
   }

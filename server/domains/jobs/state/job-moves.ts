@@ -17,7 +17,7 @@
  * | `postpone` | due, and without the space to fail | due after a pause |
  * | `retry` | failed | the end of its lane or its group, with all its tries. Gone if it is outdated (`debounced-jobs.ts`) |
  *
- * Other moves follow from these: a job leaves or rejoins the lane of its group (`job-groups.ts`), is woken (`step-upkeep.ts`), or waits
+ * Other moves follow from these: a job leaves or rejoins the lane of its group, or is held back for that group (`job-groups.ts`), is woken (`step-upkeep.ts`), or waits
  * for an earlier job of its id (`debounced-jobs.ts`), and a dormant schedule is released (`dormant-schedules.ts`).
  *
  * An id is taken while its job is in the queue or in the queue of failed jobs, and while the job is remembered after its end.
@@ -49,7 +49,8 @@ import {
 import { valueBytesMax } from "../../../state/commands/row.ts";
 import type { TransactionOperationResult } from "../../../state/commands/transaction.ts";
 import type { Rows } from "../../../state/rows/rows.ts";
-import { chooseJobs, dueTokensOf } from "./due-jobs.ts";
+import { chooseJobs, dueTokensOf, firstDue } from "./due-jobs.ts";
+import { runsInPlaceOfDeferred } from "./debounced-jobs.ts";
 import { haltedJob } from "./halted-parents.ts";
 import { isApartIfSuspended, laneOfJobGroup, rejoin, tokenAfterRelease } from "./job-groups.ts";
 import { jobAt, movedJob, newJob, refilledJob, type Job, type QueuedJob } from "./job-record.ts";
@@ -64,6 +65,7 @@ import {
   takenForms,
   triedState,
   untriedState,
+  wasSuspect,
 } from "./job-state.ts";
 import { jobsIn } from "./job-access.ts";
 import { deferReport } from "./late-ends.ts";
@@ -138,6 +140,7 @@ function putJob(
   rules: RecordRules,
 ): TransactionOperationResult | Failed {
   const [{ op, queue, placing }, jobs] = [operation, jobsIn(rows)];
+  if (jobs.isOfClosedGroup?.(queue, operation.state)) return rejected("groupClosed", null);
   const asked = must(partsOfToken(operation.token), "the codec has checked the token");
   let [{ id, dueMs, ordinal }, stateBytes] = [asked, operation.state];
   const [{ lane }, hasOwnId] = [asked, placing?.hasNewId !== true];
@@ -258,14 +261,23 @@ function nextJobs(
     gate,
   } = chooseJobs(rows, jobs, { ...operation, wallMs });
   const [taken, suspects]: [string[], string[]] = [[], []];
-  let valueBytes = 0;
+  let [valueBytes, heldBack] = [0, 0];
   for (let at = 0; at < count; at++) {
     // Each take may release the next job of its group, which has priority 0. So a lone group can fill the whole request.
     if (!isBeforeReleased(tokens[at])) tokens.splice(at, 0, ...jobs.releaseJobGroups());
     if (at === tokens.length) break;
     const job = jobs.withToken(queue, tokens[at] as string);
-    if (job === null || rejoin(jobs, job, revision)) continue;
+    if (job === null || rejoin(jobs, job, revision, endOfGroupsMs(rows))) continue;
     if (rules.defer(jobs, job, { wallMs: operation.wallMs ?? 0, revision })) continue;
+    if (jobs.groups?.isShut(job) === true && !isUsedUp(job.state)) {
+      jobs.groups.holdBack(job, runsInPlaceOfDeferred(jobs, job));
+      if (++heldBack === heldBackMax) break;
+      // Another job gets the place in this take.
+      const clocks = { logMs: rows.timeMs, wallMs };
+      const others = firstDue(jobs, { queue, clocks }, count - at + usedUp.length);
+      tokens.splice(at--, Infinity, ...others.filter((token) => !usedUp.includes(token)));
+      continue;
+    }
     if ((valueBytes += job.valueBytes) > valueBytesMax) break;
     if (isUsedUp(job.state)) {
       usedUp.push(job.token);
@@ -274,7 +286,8 @@ function nextJobs(
     const after = takenJob(job, rows.timeMs + leaseMs, scope);
     jobs.change(job, after);
     taken.push(after.token);
-    if (isSuspect(job.state)) suspects.push(after.token);
+    jobs.groups?.countTake(job);
+    if (isSuspect(job.state) || wasSuspect(job)) suspects.push(after.token);
   }
   const used = gate?.rowAfter(taken.length);
   if (used) rows.put(used, revision);
@@ -289,6 +302,11 @@ function nextJobs(
 
 /** Maximum number of jobs that one take moves from their sleep to their groups. */
 const rejoinedMax = 128;
+/** Maximum number of jobs that one take holds back for their groups. */
+const heldBackMax = 128;
+
+/** The time in the lane of its group at which a delayed job joins it. */
+const endOfGroupsMs = (rows: Rows): number => (jobsIn(rows).groups ? rows.timeMs : 0);
 
 /** Returns true if further such jobs may be due. It stops at the first other job, because that one may have a long line behind it. */
 function rejoinSleepers(
@@ -298,7 +316,7 @@ function rejoinSleepers(
   const [jobs, due] = [jobsIn(rows), dueTokensOf(wallLane(0), { logMs: 0, wallMs })];
   const tokens = jobs.first(queue, due, rejoinedMax);
   const haveRejoined = tokens.every((token) =>
-    rejoin(jobs, jobs.withToken(queue, token), revision),
+    rejoin(jobs, jobs.withToken(queue, token), revision, endOfGroupsMs(rows)),
   );
   return haveRejoined && tokens.length === rejoinedMax;
 }

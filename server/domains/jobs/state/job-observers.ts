@@ -15,7 +15,11 @@ import { RetriedOutputs } from "./retried-outputs.ts";
 import { StepUpkeep } from "./step-upkeep.ts";
 import { TakenJobs } from "./taken-jobs.ts";
 
-type JobRows = Rows & { readonly jobs: Jobs; stateOf(queue: string, id: string): Row | null };
+type JobRows = Rows & {
+  readonly jobs: Jobs;
+  readonly stored: Jobs;
+  stateOf(queue: string, id: string): Row | null;
+};
 
 export class JobObservers {
   readonly #revision: Index;
@@ -69,6 +73,7 @@ export class JobObservers {
   afterKeyChange(key: string, added: number): void {
     this.#taken.afterOtherChange(key);
     this.#steps.afterOtherChange(key, added);
+    this.#rows.stored.groups?.afterKeyChange(key);
   }
 
   /** Call it after the last change of the command. */

@@ -2,6 +2,7 @@
 
 import type { Row } from "../../../state/commands/row.ts";
 import { operationsMax } from "../../../state/commands/transaction.ts";
+import type { JobGroupOperation } from "./group-operations.ts";
 
 declare module "../../../state/commands/transaction.ts" {
   interface Operations {
@@ -19,6 +20,7 @@ declare module "../../../state/commands/rejection.ts" {
       | "jobUnknown"
       | "stepStored"
       | "stepsFull"
+      | "groupClosed"
       | "queueInRange"
       | "queueIsMoving"
       | "stepsInUse"
@@ -45,6 +47,7 @@ export type AnyJobOperation =
   | AppendStepOperation
   /** A slice of `part-migration.ts`, with the result of a delete. */
   | { readonly op: "migrateParts" }
+  | JobGroupOperation
   /** See `job-history.ts`. It has the result of a delete. */
   | { readonly op: "keepJobHistory" };
 

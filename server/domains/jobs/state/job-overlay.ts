@@ -87,6 +87,10 @@ export class JobOverlay implements Jobs {
     return true;
   }
 
+  isOfClosedGroup(queue: string, state: Uint8Array): boolean {
+    return this.#base.isOfClosedGroup?.(queue, state) === true;
+  }
+
   nextOrdinal(job: Omit<QueuedJob, "ordinal">): number {
     return this.#base.nextOrdinal(job);
   }

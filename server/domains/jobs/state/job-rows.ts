@@ -12,6 +12,7 @@
  * | `QUEUE/job/ID.steps000` | the first records of its steps (`step-pages.ts`) |
  * | `QUEUE/due/_paused`, `_limit`, `_used`, `_concurrency` | the pause and the limits of the queue (`job-gate.ts`) |
  * | `QUEUE/due/_ended` | which ended jobs leave a recap, and the space for recaps (`recaps.ts`) |
+ * | `QUEUE/due/_group.…`, `_takes.…`, `_progress.…` | the rows of its groups (`group-gates.ts`, `left-progress.ts`) |
  *
  * TIME is the log time from which a program may take the job. The first row is due first. A job that is taken moves to
  * the end of its lease, so it is due again if its taker dies. `TIME-ID` is the *token* of the job: it changes whenever
@@ -50,6 +51,8 @@ export interface JobState {
   readonly isGivenBack?: true;
   /** An older worker has asked for the job, and would misread its steps. `jobStateIn` leaves this field out, so the next take drops it. */
   readonly isWithheld?: true;
+  /** Its group has held the job back while it was a suspect (`isSuspect`). `jobStateIn` leaves this field out, so the next take drops it. */
+  readonly wasSuspect?: true | undefined;
   /** A newer job of the id of this failed job has begun. Only `debounced-jobs.ts` reads this field, because a move by the rules of 2.0.0 must drop it. */
   readonly isOutdated?: true;
   /** The number of leases that had run out when the job was last taken. */
@@ -97,7 +100,7 @@ export interface JobState {
 export interface JobSuspension {
   /** The job is due before its time once its pages have this number of records. */
   readonly wakeAt?: number | undefined;
-  /** The names of the waiting steps, and the wall time of the suspension. Both are only shown. */
+  /** The names of the waiting steps, and the wall time of the suspension. Both are only shown. The time is 0 for the delay of a new job in a group. */
   readonly waitsFor: readonly string[];
   readonly sinceMs: number;
   /** The job does not count in its group, and rejoins it. That is stored, because the jobs that 1.4.0 has suspended do count. */

@@ -220,6 +220,18 @@ export const suspectState = (state: JobState, wasTried: boolean): JobState => ({
 export const isWithheld = (state: Uint8Array): boolean =>
   fieldsOf(decodeJson(state))["isWithheld"] === true;
 
+/** The state of a due job that has to wait for its group. It must not look taken or suspended, so a lost lease counts now. */
+export const heldBackState = (state: JobState): JobState => ({
+  ...triedState(state),
+  lostLeases: lostLeasesOf(state),
+  suspension: undefined,
+  wasSuspect: isSuspect(state) || undefined,
+});
+
+/** Whether the job was a suspect when its group held it back, and has not been taken since. */
+export const wasSuspect = ({ state, stateBytes }: StateForms): boolean =>
+  state.lostLeases !== undefined && fieldsOf(decodeJson(stateBytes))["wasSuspect"] === true;
+
 /** The state of a job that its taker has tried and gives back. */
 export const triedState = (state: JobState): JobState => ({ ...state, isTaken: undefined });
 

@@ -42,6 +42,9 @@ import {
   newJob,
   type Job,
 } from "./job-record.ts";
+import { GroupGates } from "./group-gates.ts";
+import { jobStateIn } from "./job-state.ts";
+import { noteLeftProgress } from "./left-progress.ts";
 import { stemStart } from "./reused-ids.ts";
 import { StoredJobs } from "./stored-jobs.ts";
 import type { Jobs } from "./job-access.ts";
@@ -63,6 +66,7 @@ export interface JobTableOptions {
   readonly unwatched: Rows;
   readonly revision: Index;
   readonly observer: JobObserver;
+  readonly hasParts: boolean;
 }
 
 /** A row with this prefix and the `duePrefix` of a queue exists while the queue has records. So a range of keys leads to its queues. */
@@ -78,7 +82,11 @@ interface ChangedQueue extends QueueNews {
 export class JobTable extends StoredJobs implements Jobs {
   readonly removed: readonly Job[] = [];
   readonly #options: JobTableOptions;
+  readonly groups: JobGroups | undefined;
   readonly #jobGroups: JobGroups;
+  readonly #endedInGroups: Job[] = [];
+  /** The last state without a group. Most new jobs share their bytes. */
+  #ungrouped: Uint8Array | null = null;
   readonly #queues = new Map<string, ChangedQueue>();
   #recaps: NewRecap[] | null = null;
   #recapSettings: Map<string, RecapSettings> | null = null;
@@ -86,7 +94,10 @@ export class JobTable extends StoredJobs implements Jobs {
   constructor(options: JobTableOptions) {
     super(options.unwatched);
     this.#options = options;
-    this.#jobGroups = new JobGroups(this, options.unwatched, options.revision);
+    const { rows, unwatched, revision, hasParts } = options;
+    const gates = hasParts ? new GroupGates(rows) : null;
+    this.#jobGroups = new JobGroups(this, { rows: unwatched, revision, gates });
+    this.groups = hasParts ? this.#jobGroups : undefined;
   }
 
   change(before: Job | null, after: Job | null): void {
@@ -97,6 +108,7 @@ export class JobTable extends StoredJobs implements Jobs {
     this.#options.observer.change(before, after);
     if (before !== null) this.#jobGroups.afterRemoval(before);
     if (after !== null) this.#jobGroups.afterPut(after);
+    else if (this.groups && before?.state.group !== undefined) this.#endedInGroups.push(before);
     this.#store(before, after);
   }
 
@@ -140,6 +152,13 @@ export class JobTable extends StoredJobs implements Jobs {
 
   overlay(changes: ReadonlyMap<string, Row | null>): JobOverlay {
     return new JobOverlay(this, changes);
+  }
+
+  isOfClosedGroup(queue: string, stateBytes: Uint8Array): boolean {
+    if (stateBytes === this.#ungrouped || this.groups === undefined) return false;
+    const state = jobStateIn(stateBytes);
+    if (state.group === undefined) this.#ungrouped = stateBytes;
+    return this.groups.isClosed(queue, state);
   }
 
   releaseJobGroups(): readonly string[] {
@@ -201,6 +220,7 @@ export class JobTable extends StoredJobs implements Jobs {
   finish(): void {
     const { rows, unwatched, revision } = this.#options;
     this.#jobGroups.finish();
+    if (this.#endedInGroups.length > 0) noteLeftProgress(rows, this.#endedInGroups, revision);
     if (this.#queues.size > 0 && unwatched.revisions(migrationKey) === null) {
       this.migrate(0);
       this.migrateParts(0);

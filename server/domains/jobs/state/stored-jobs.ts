@@ -40,6 +40,8 @@ export interface JobReader {
   valueOf(job: Job): Uint8Array;
   /** False if the queue has neither a pause nor a limit. */
   mayHaveSettings(queue: string): boolean;
+  /** Whether a new job with this state is of a deleted group. Only the jobs of an entry know that. */
+  isOfClosedGroup?(queue: string, state: Uint8Array): boolean;
   /**
    * The ordinal that sorts a new job after the other jobs of its millisecond. No counter is stored, so the order also holds after
    * imported jobs.

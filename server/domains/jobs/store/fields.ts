@@ -46,6 +46,8 @@ export const nextCursor = documented(
   "`after` of the next page. `null` after the last page.",
 );
 
+export const rateLimit = v.object({ max: natural, perMs: natural });
+
 export const jobLease = v.optional(durationField, `${jobLeaseMsDefault / 1_000}s`);
 
 export const jobSchedule = documented(

@@ -179,9 +179,9 @@ const furtherOptions = jobOptionsInOrder("id", "priority", "at", "idUntil")
     alias: allOptions.find(({ standsFor }) => standsFor === option.name),
   }));
 
-/** A group has one order, so no option may give a job another place. */
+/** A group has one order, so no job may have a priority. */
 function jobGroupProblem(
-  { group, groupMax, delay, at, priority }: Partial<ValuesOf<typeof newJobFields>>,
+  { group, groupMax, priority }: Partial<ValuesOf<typeof newJobFields>>,
   prefix: string,
 ): Failure | null {
   if (group === undefined) {
@@ -190,10 +190,9 @@ function jobGroupProblem(
       ? null
       : badRequest(`\`${field}\` limits a group; give a \`group\` too`, field);
   }
-  const name = delay ? "delay" : at !== undefined ? "at" : priority ? "priority" : null;
-  if (name === null) return null;
-  const detail = `the jobs of a group are taken in the order of adding; leave out \`${prefix}${name}\` or \`${prefix}group\``;
-  return badRequest(detail, prefix + name);
+  if (!priority) return null;
+  const detail = `the jobs of a group are taken in the order of adding; leave out \`${prefix}priority\` or \`${prefix}group\``;
+  return badRequest(detail, `${prefix}priority`);
 }
 
 /** Checks the fields of a job against each other. `prefix` leads to them within the body, such as `jobs[2].`. */

@@ -13,6 +13,7 @@ import {
 } from "../state/job-rows.ts";
 import type { Row } from "../../../state/commands/row.ts";
 import { isWithheld, jobStateIn, keptMsOf, scheduleIn } from "../state/job-state.ts";
+import { hasDelayInGroup, waitsForGate } from "../state/job-groups.ts";
 import { reusedIdIn } from "../state/reused-ids.ts";
 import {
   documented,
@@ -64,7 +65,11 @@ export const jobInfo = namedObject("JobInfo", {
   groupMax: v.optional(natural),
   waitsInGroup: optionalField(
     v.boolean(),
-    "Set if the job waits for earlier jobs of its group. Its state is `due`.",
+    "Set if the job waits for earlier jobs of its group, or for the end of its pause. Its state is `due`.",
+  ),
+  heldByGroup: optionalField(
+    v.boolean(),
+    "Set if the job is the next one of its group, and waits for the rate limit or the pause of that group. Its state is `delayed`.",
   ),
   holdsUp: optionalField(
     natural,
@@ -155,10 +160,11 @@ export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): Job
     const dueInMs = dueInMsOf(parts, clocks);
     const hasLeaseEnded = dueInMs <= 0 && state.isTaken === true;
     const priority = priorityOf(parts.lane);
-    const suspension = dueInMs > 0 ? state.suspension : undefined;
+    const suspension = dueInMs > 0 && !hasDelayInGroup(parts, state) ? state.suspension : undefined;
     const shown = {
       state: stateInQueue(state, dueInMs),
       waitsInGroup: isInJobGroupLane(parts.lane) || undefined,
+      heldByGroup: (dueInMs > 0 && waitsForGate(parts, state)) || undefined,
       waitsFor: suspension && [...suspension.waitsFor],
       waitingSinceMs: suspension?.sinceMs,
       ...(isWithheld(job.state.value) ? withheld : reasonIn(state, hasLeaseEnded)),

@@ -20,6 +20,7 @@
  *   queue-survey.ts  counts and lists the jobs of a queue
  *   queue-monitor.ts keeps the numbers of all queues for the metrics
  *   job-control.ts   cancels jobs, retries failed jobs, and sets the pause and the rate limit
+ *   group-control.ts reads and changes the settings of groups, and `group-deletion.ts` deletes a group
  *   job-concurrency.ts sets the limit on taken jobs
  *   schedules.ts     adds a job for each occurrence of a schedule
  *   step-operations.ts reads the steps of a job, and sends it signals
@@ -44,7 +45,7 @@ import {
   type TakenJob,
   type Taking,
 } from "./job-port.ts";
-import { firstTokenOf, idOfJob, jobIdsOf, putJobInOrder } from "./new-jobs.ts";
+import { datedInGroup, firstTokenOf, idOfJob, jobIdsOf, putJobInOrder } from "./new-jobs.ts";
 import type { Store, TransactionAnswer } from "../../../store/store.ts";
 import { tokensFrom } from "../../../state/earlier/job-additions.ts";
 import { reusedIdIn } from "../state/reused-ids.ts";
@@ -112,7 +113,7 @@ export class JobQueues {
   async add(queue: string, jobs: readonly NewJob[], once: JobWrite): Promise<AddedAnswer> {
     const clocks = await recentClocks(this.#store, this.#node);
     if ("ok" in clocks) return clocks;
-    const done = await this.#store.transact(this.#additionOf(queue, jobs), once);
+    const done = await this.#store.transact(this.#additionOf(queue, jobs, clocks.wallMs), once);
     return addedAnswer(queue, jobs, done);
   }
 
@@ -124,7 +125,7 @@ export class JobQueues {
   ): Promise<Result<{ readonly answers: AddedAnswer[] }>> {
     const clocks = await recentClocks(this.#store, this.#node);
     if ("ok" in clocks) return clocks;
-    const additions = jobs.map((job) => this.#additionOf(queue, [job]));
+    const additions = jobs.map((job) => this.#additionOf(queue, [job], clocks.wallMs));
     const done = await this.#store.transactEach(additions, { ...once, hasOwnRevisions: true });
     if (!done.ok) return done;
     const answers = done.results.map((result, at) =>
@@ -133,9 +134,11 @@ export class JobQueues {
     return { ok: true, answers };
   }
 
-  #additionOf(queue: string, jobs: readonly NewJob[]): TransactionCommand {
+  #additionOf(queue: string, jobs: readonly NewJob[], wallMs: number): TransactionCommand {
     const [nowMs, ids] = [this.#logMs, jobIdsOf(this.#node)];
-    const then = jobs.map((job) => putJobInOrder(queue, firstTokenOf(job, nowMs, ids), job));
+    const then = jobs.map((job) =>
+      putJobInOrder(queue, firstTokenOf(datedInGroup(job, wallMs), nowMs, ids), job),
+    );
     return { op: "transaction", conditions: [], then, otherwise: [] };
   }
 

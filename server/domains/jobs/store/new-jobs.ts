@@ -15,7 +15,7 @@ import {
   wallLane,
   type JobState,
 } from "../state/job-rows.ts";
-import { laneOfJobGroup } from "../state/job-groups.ts";
+import { delayInGroup, laneOfJobGroup } from "../state/job-groups.ts";
 import { firstReusedId, idInKeys, stemOf } from "../state/reused-ids.ts";
 import { shownValue } from "../../../store/failure.ts";
 import type { FurtherName, HeldName, JobOptions, NewJob } from "./job-port.ts";
@@ -83,16 +83,26 @@ function firstIdOf({ options }: NewJob, id: string, ids: Pick<JobIds, "next">): 
     : firstReusedId(stemOf(id), ids.next(), options.idUntil);
 }
 
+const isDelayedInGroup = ({ options, delayMs }: NewJob): boolean =>
+  options?.group !== undefined && (delayMs > 0 || options.atMs !== undefined);
+
+/** Only a job that waits for a date can wait apart from its group (`../state/job-groups.ts`). Call it before `firstTokenOf`. */
+export const datedInGroup = (job: NewJob, wallMs: number): NewJob =>
+  isDelayedInGroup(job) && job.delayMs > 0
+    ? { ...job, delayMs: 0, options: { ...job.options, atMs: wallMs + job.delayMs } }
+    : job;
+
 /** The token of a new job. */
 export function firstTokenOf(job: NewJob, nowMs: number, ids: Pick<JobIds, "next">): string {
   const { id, priority = 0, atMs, group } = job.options ?? {};
   const own = id === undefined ? ids.next() : firstIdOf(job, id, ids);
-  if (group !== undefined) return jobToken(nowMs, own, laneOfJobGroup(group));
   if (atMs !== undefined) return jobToken(atMs, own, wallLane(priority));
+  if (group !== undefined) return jobToken(nowMs, own, laneOfJobGroup(group));
   return jobToken(nowMs + job.delayMs, own, logLane(priority));
 }
 
-export function firstStateOf({ retryMs, keysIfFailed, options }: NewJob): JobState {
+export function firstStateOf(job: NewJob): JobState {
+  const { retryMs, keysIfFailed, options } = job;
   const state = { attempt: 0, retryMs, ...(keysIfFailed.length === 0 ? {} : { keysIfFailed }) };
   if (options === undefined) return state;
   const { id, keepIdMs, keepResultMs, schedule, parent } = options;
@@ -107,6 +117,7 @@ export function firstStateOf({ retryMs, keysIfFailed, options }: NewJob): JobSta
   };
   for (const name of storedNames)
     if (options[name] !== undefined) first[name as string] = options[name];
+  if (isDelayedInGroup(job)) return { ...first, suspension: delayInGroup, parent };
   return parent === undefined ? first : { ...first, parent };
 }
 

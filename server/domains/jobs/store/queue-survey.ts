@@ -21,6 +21,7 @@ import { prefixRange, type KeyRange } from "../../../state/commands/key-range.ts
 import { valueBytesMax } from "../../../state/commands/row.ts";
 import type { RateLimit } from "../state/job-gate.ts";
 import { jobGroupIn, jobGroupKeyOf, laneOfJobGroup } from "../state/job-groups.ts";
+import { groupSettingsIn, groupSettingsKey } from "../state/group-gates.ts";
 import { isJobState } from "../state/job-migration.ts";
 import { jobStateIn } from "../state/job-state.ts";
 import type { Failure, Result } from "../../../store/failure.ts";
@@ -250,8 +251,11 @@ function heldUpCounter({ store, node, queue }: QueueAccess) {
     const read = inLoop(counts.size);
     const stored = await node.replica.get(jobGroupKeyOf(queue, lane), read);
     if (!stored.ok) return stored;
-    // While a released job has not moved, its group waits only for a worker.
-    const isAtLimit = jobGroupIn(stored.row).front === undefined;
+    // While a released job has not moved, its group waits only for a worker or for its rate limit.
+    const hasFront = jobGroupIn(stored.row).front !== undefined;
+    const settings = hasFront ? null : await store.get(groupSettingsKey(queue, lane), local);
+    if (settings?.ok === false) return settings;
+    const isAtLimit = settings !== null && groupSettingsIn(settings.row).isPaused !== true;
     const waiting = isAtLimit
       ? await store.count({ prefix: dueKey(queue, lane), ...ofJobs })
       : null;

@@ -14,7 +14,7 @@ import { hashOfLink } from "../state/step-records.ts";
 import { endReading, Fields } from "../../../store/format/json-fields.ts";
 import { queueNameProblem, resultJson } from "../../../store/format/transaction-json.ts";
 import type { NewJob } from "./job-port.ts";
-import { firstTokenOf, idOfJob, putJobInOrder, type JobIds } from "./new-jobs.ts";
+import { datedInGroup, firstTokenOf, idOfJob, putJobInOrder, type JobIds } from "./new-jobs.ts";
 import { objectValues } from "../../../api/operations/input.ts";
 import { jobJsonOf, newJobFields, newJobOf } from "./job-fields.ts";
 import { appendStepOf, stepFields, stepProblem, type RequestedStep } from "./step-fields.ts";
@@ -228,7 +228,8 @@ export function withPutsOfJobs(
   const step = transaction.then.find(isStep);
   const children = step?.step.kind === "children" ? transaction.then.filter(isAddition) : [];
   const link = children.length > 0 ? newLink() : undefined;
-  const tokens = new Map(children.map((child) => [child, firstTokenOf(child, nowMs, ids)]));
+  const newToken = (job: NewJob): string => firstTokenOf(datedInGroup(job, wallMs), nowMs, ids);
+  const tokens = new Map(children.map((child) => [child, newToken(child)]));
   const ofChildren = link !== undefined && {
     count: children.length,
     link: hashOfLink(link),
@@ -246,7 +247,7 @@ export function withPutsOfJobs(
       if (each.op === "putStep") return appendStepOf(each, { storedMs: wallMs, ...ofChildren });
       if (each.op !== "addJob") return each;
       const job = withParent(each);
-      return putJobInOrder(each.queue, tokens.get(each) ?? firstTokenOf(each, nowMs, ids), job);
+      return putJobInOrder(each.queue, tokens.get(each) ?? newToken(each), job);
     });
   return { ...transaction, then: side(transaction.then), otherwise: side(transaction.otherwise) };
 }

@@ -161,6 +161,21 @@ test("counts, lists and settings read few rows beside many delayed jobs", async 
   assert.is(await scene.take("q"), null, "the taken jobs count for the limit");
 });
 
+test("a job of a limited group reads about as many rows beside twenty times such groups", async () => {
+  const reads: number[] = [];
+  for (const groups of [100, 2_000]) {
+    const scene = new JobScene();
+    await scene.ok("PUT", "q/limit?eachGroup=true", { max: 1, per: "1h" });
+    await addMany(scene, 2 * groups, (nth) => ({ group: `g${nth % groups}` }));
+    for (let taken = 0; taken < groups; taken += 100)
+      await scene.ok("POST", "q/next", { take: 100 });
+    await scene.add("q", "", { group: "new" });
+    reads.push(await readsOf(async () => assert.is((await scene.take("q"))?.["group"], "new")));
+  }
+  const [few = 0, many = 0] = reads;
+  assert.ok(many < 1.5 * few, reads.join());
+});
+
 test("a job of a group reads about as many rows beside twenty times the groups", async () => {
   const reads: number[] = [];
   for (const groups of [200, 4_000]) {

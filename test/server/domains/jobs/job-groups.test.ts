@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { JobScene, type JobJson } from "./job-scene.ts";
+import { JobScene, testScene, type JobJson } from "./job-scene.ts";
 
 const inOrder = { group: "customer/7", groupMax: 1 };
 
@@ -29,8 +29,6 @@ async function listed(scene: JobScene, query: string): Promise<JobJson[]> {
 test("a group is rejected beside an option that gives its job another place", async () => {
   const scene = new JobScene();
   for (const [field, options] of [
-    ["delay", { group: "g", delay: "1s" }],
-    ["at", { group: "g", at: "2031-01-01T00:00Z" }],
     ["priority", { group: "g", priority: 1 }],
     ["groupMax", { groupMax: 1 }],
     ["groupMax", { group: "g", groupMax: 0 }],
@@ -197,6 +195,129 @@ test("a pause, a rate and a concurrency hold back the jobs of a group", async ()
   await scene.ok("DELETE", "q/concurrency");
   await scene.ok("PUT", "q/limit", { max: 3, per: "1h" });
   assert.equal([await next(), await next()], [3, 0]);
+});
+
+// ------------------------------------------------------------------ the settings of a group
+
+const hourly = (max: number) => ({ max, per: "1h" });
+
+const next = async (scene: JobScene, take = 9, ttl = "1d"): Promise<JobJson[]> =>
+  (await scene.ok("POST", "q/next", { take, ttl }))["jobs"] as JobJson[];
+
+const nextIds = async (scene: JobScene, take?: number) =>
+  (await next(scene, take)).map((job) => job["id"]).join("");
+
+const giveBack = (scene: JobScene, job: JobJson | undefined) =>
+  scene.ok("POST", `q/${String(job?.["token"])}/back`, { delay: "50ms" });
+
+test("a changed limit moves the released job, and the takes of an empty group still count", async () => {
+  const { scene } = await sceneWith([..."abcdefg"], { group: "g" });
+  await scene.ok("PUT", "q/limit?eachGroup=true", hourly(2));
+  assert.is(await nextIds(scene), "ab");
+  const { state, heldByGroup } = (await scene.job("q", "c")) ?? {};
+  assert.equal([state, heldByGroup], ["delayed", true]);
+  assert.equal(await scene.ok("GET", "q/due"), { isDue: false });
+  for (const [method, query, limit, ids] of [
+    ["PUT", "eachGroup=true", hourly(3), "c"],
+    ["PUT", "group=g", hourly(5), "de"],
+    ["DELETE", "group=g", undefined, ""],
+    ["DELETE", "eachGroup=true", undefined, "fg"],
+  ] as const) {
+    await scene.ok(method, `q/limit?${query}`, limit);
+    assert.is(await nextIds(scene), ids, `${method} ${query}`);
+  }
+  await scene.ok("PUT", "q/limit?group=h", hourly(1));
+  for (const count of [1, 0]) {
+    await scene.add("q", "", { group: "h" });
+    assert.is((await scene.drain("q")).length, count);
+  }
+});
+
+test("a take passes over the retries of a shut group, which keep their attempts and their order", async () => {
+  const { scene } = await sceneWith([..."abcde"], { group: "g" });
+  await scene.ok("PUT", "q/limit?group=g", hourly(3));
+  for (const job of await next(scene)) await giveBack(scene, job);
+  await scene.run(100);
+  await scene.add("q", "", { id: "x" });
+  assert.is(await nextIds(scene, 1), "x");
+  assert.equal(await scene.ok("GET", "q/due"), { isDue: false });
+  await scene.ok("DELETE", "q/limit?group=g");
+  const taken = (await next(scene)).map((job) => `${String(job["id"])}${String(job["attempt"])}`);
+  assert.equal(taken, ["a2", "b2", "c2", "d1", "e1"]);
+});
+
+test("a paused group keeps its order and its lost leases, and a resume wakes a worker", async () => {
+  const { scene } = await sceneWith([..."ab"]);
+  for (let nth = 0; nth < 2; nth++) {
+    await next(scene, 1, "100ms");
+    await scene.run(150);
+  }
+  await scene.ok("POST", "q/pause?group=customer/7");
+  assert.is(await nextIds(scene), "");
+  const { taken, paused } = await scene.ok("GET", "q/status");
+  assert.equal([taken, paused, (await scene.job("q", "a"))?.["holdsUp"]], [0, false, undefined]);
+  const waiting = scene.take("q", { wait: "10s" });
+  await scene.run(100);
+  await scene.ok("POST", "q/resume?group=customer/7");
+  await scene.run(0);
+  const { id, attempt, lostLeases, suspect } = (await waiting) ?? {};
+  assert.equal([id, attempt, lostLeases, suspect], ["a", 3, 2, true]);
+});
+
+test("a delayed job holds up no job, and joins the end of its group", async () => {
+  const { scene } = await sceneWith(["z"], { ...inOrder, delay: "1s" });
+  const { state, waitsFor } = (await scene.job("q", "z")) ?? {};
+  assert.equal([state, waitsFor], ["delayed", undefined]);
+  for (const id of "abc") await scene.add("q", id, { id, ...inOrder });
+  await scene.run(1_050);
+  assert.equal(await drained(scene), [..."abcz"]);
+});
+
+testScene("a transaction with a job of a deleted group adds no job", async (scene) => {
+  await scene.ok("DELETE", "q/group?group=gone");
+  const jobs = ["g", "gone"].map((group) => ({ op: "addJob", queue: "q", value: "", group }));
+  const { status, json } = await scene.ask("POST", "/v1/txn", { then: jobs });
+  assert.equal([status, json["field"], await scene.count("q")], [400, "then[1].group", [0, 0]]);
+});
+
+testScene("a deletion that continues after a resume cancels nothing", async (scene) => {
+  const jobs = Array.from({ length: 100 }, () => ({ value: "", group: "g" }));
+  for (let nth = 0; nth < 6; nth++) await scene.ok("POST", "q/add", { jobs });
+  const { more, after } = await scene.ok("DELETE", "q/group?group=g");
+  await scene.ok("POST", "q/resume?group=g");
+  const { status } = await scene.ask("DELETE", `q/group?group=g&after=${String(after)}`);
+  assert.equal([more, status, await scene.count("q")], [true, 409, [100, 0]]);
+});
+
+testScene("an unset group changes nothing, and a deleted queue keeps no setting", async (scene) => {
+  for (const [method, path] of [
+    ["POST", "q/pause?group="],
+    ["DELETE", "q/group?group="],
+    ["DELETE", "q/group"],
+    ["DELETE", "q/group?group=g&after=x"],
+    ["DELETE", "q/limit?group=g&eachGroup=true"],
+  ] as const)
+    assert.is((await scene.ask(method, path)).status, 400, path);
+  await scene.ok("PUT", "q/limit?eachGroup=true", hourly(1));
+  await scene.ok("POST", "q/pause?group=p");
+  await scene.add("q", "", { group: "g" });
+  await next(scene);
+  await scene.ok("POST", "q/delete");
+  assert.equal(
+    [...scene.store.rows.keys()].filter((key) => key.includes("q/")),
+    [],
+  );
+});
+
+test("during a hold, groups have neither settings nor delays", async () => {
+  const scene = new JobScene({ featuresOf: "2.0.0" });
+  for (const [method, path, body] of [
+    ["POST", "q/pause?group=g"],
+    ["PUT", "q/limit?eachGroup=true", hourly(1)],
+    ["DELETE", "q/group?group=g"],
+    ["POST", "q", { value: "", group: "g", delay: "1s" }],
+  ] as const)
+    assert.is((await scene.ask(method, path, body)).status, 501, path);
 });
 
 test.run();

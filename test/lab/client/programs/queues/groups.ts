@@ -3,6 +3,7 @@
  *
  * - The jobs of a group start in the order in which they have joined it, and only below their limit.
  * - With a limit of 1, the effects of a group therefore keep their order.
+ * - No window of the log's clock has more takes of a group than its rate limit allows, while an operator pauses and resumes groups.
  * - No job is stranded in its group.
  */
 
@@ -23,6 +24,10 @@ const allTerms = [
   {},
 ] as const;
 
+const pausedGroups = ["a", "c", "d"];
+/** Each group has this limit. */
+const rate = { max: 3, per: 400 };
+
 export const jobGroups: Program = (scene) => new Groups(scene).run();
 
 class Groups {
@@ -31,24 +36,35 @@ class Groups {
   /** The entry in which a job has joined its group again. Its text orders the jobs of one add. */
   readonly #retriedAt = new Map<JobLife, number>();
   readonly #cancelled = new Set<string>();
+  /** The entry of each take, by group. */
+  readonly #takes = new Map<string, number[]>();
   #count = 0;
 
   constructor(scene: ClientScene) {
     this.#scene = scene;
     scene.onCommit(`${queue}/failed/`, () => this.#noteRetries());
     this.#model = new JobModel(scene, queue, {
-      taken: (life) => this.#checkTake(life),
+      taken: (life, index) => {
+        this.#checkTake(life);
+        this.#checkRate(life, index);
+      },
       cancelled: ({ text }) => claim(this.#cancelled.has(text), () => `job ${text} is lost`),
     });
   }
 
   async run(): Promise<void> {
     const [scene, model] = [this.#scene, this.#model];
+    const operator = scene.connect().jobs(queue);
+    while ("error" in (await scene.ending("setting the limit", operator.groupLimit(rate))));
     let isAdding = true;
     const isDone = (): boolean => !isAdding && !model.lives.some((life) => model.isPending(life));
     const adding = async (kv: Client): Promise<void> => {
       await scene.repeat(1_000, () => this.#change(kv));
       isAdding = false;
+      // A `pause` with the outcome `unknown` may still arrive.
+      for (; !isDone(); await scene.sleep(3_000))
+        for (const name of pausedGroups)
+          await scene.ending("resuming", operator.group(name).resume());
     };
     const workers = new CommittingWorkers(scene, model, { failingShare: 0.1, isDone });
     await Promise.all([adding(scene.connect()), workers.run()]);
@@ -68,6 +84,9 @@ class Groups {
             .commit(),
         ];
     await Promise.all(calls.map((call) => scene.ending("adding jobs", call)));
+    const group = jobs.group(random.pick(pausedGroups));
+    if (scene.chance(0.4))
+      await scene.ending("changing a pause", scene.chance(0.3) ? group.pause() : group.resume());
     const id = String(this.#count - random.below(8));
     if (scene.chance(0.3)) await scene.ending("retrying", jobs.retryFailed({ id }));
     if (!scene.chance(0.2)) return;
@@ -85,6 +104,18 @@ class Groups {
       life.wasTaken = false;
       this.#scene.coverage.add("a failed job joins its group again");
     }
+  }
+
+  #checkRate({ firstState: { group } }: JobLife, index: number): void {
+    if (group === undefined) return;
+    const { history, coverage } = this.#scene;
+    const sinceMs = history.timeMs(index) - rate.per;
+    const takes = [...(this.#takes.get(group) ?? []), index].filter(
+      (each) => history.timeMs(each) > sinceMs,
+    );
+    this.#takes.set(group, takes);
+    claim(takes.length <= rate.max, () => `${takes.length} jobs of ${group} are taken in a window`);
+    if (takes.length === rate.max) coverage.add("a group reaches its rate limit");
   }
 
   #checkTake(life: JobLife): void {

@@ -58,6 +58,8 @@ export class DrawnCommands {
   hasMoves = false;
   /** Whether jobs may be debounced. The rules of a hold neither replace the value of such a job nor defer it. */
   hasDebounces = false;
+  /** Whether groups get pauses, limits and delayed jobs. */
+  hasGroupGates = false;
   /** One id may come with and without `idUntil`. */
   hasMixedIds = true;
   /** Whether every new job is debounced, and no program deletes or rewrites jobs. So the jobs of an id meet often. */
@@ -113,6 +115,7 @@ export class DrawnCommands {
       () => any && random.pick([moves.withdrawalOf, moves.cancellationOf])(queue, any.token),
       () => any && this.#ofProgram(any),
       () => failed && this.#retry(failed),
+      ...(this.hasGroupGates ? [() => this.#changeOfGroup(), () => this.#taking()] : []),
       ...(this.hasDebounces
         ? [() => this.#debouncing(), () => this.#debouncing(), () => this.#taking()]
         : []),
@@ -125,6 +128,15 @@ export class DrawnCommands {
         ? { ...drawn, then: [...drawn.then, failing] }
         : drawn;
     }
+  }
+
+  #changeOfGroup(): TransactionCommand {
+    const random = this.#random;
+    const group = random.pick(["a", "b", "c", null]);
+    const changes = ["limit", "limit", "pause", "resume", "resume", "resume", "close"] as const;
+    const change = group === null ? "limit" : random.pick(changes);
+    const limit = random.pick([null, { max: 1, perMs: 60 }, { max: 2, perMs: 60 }]);
+    return transactionWith([], { op: "changeJobGroup", queue, group, change, limit });
   }
 
   #ofDebounces(taken: DrawnJob | undefined, failed: DrawnJob | undefined): TransactionCommand {
@@ -158,6 +170,7 @@ export class DrawnCommands {
       ...random.pick([
         ...[{}, {}, { priority: 1 }, { priority: -1 }, { atMs: nowMs + 10 }],
         ...[{ group: "a", groupMax: 1 }, { group: "b", groupMax: 2 }, { group: "c" }],
+        ...(this.hasGroupGates ? [{ group: "a", groupMax: 1, atMs: nowMs + 10 }] : []),
       ]),
     };
     const size = random.pick([0, 0, 0, inlineBytesMax, inlineBytesMax + 1]);

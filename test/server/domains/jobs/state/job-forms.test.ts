@@ -167,6 +167,7 @@ class Comparison {
     this.#migrating.features = this.#unflushed.features = knownFeatures;
     // The rules of a hold have no `moveJob`.
     this.#commands.hasMoves = this.#random.below(2) === 0 || this.#commands.hasDebounces;
+    this.#commands.hasGroupGates = this.#commands.hasDebounces && this.#seed % 2 === 0;
     if (this.#commands.hasDebounces) {
       this.#records.features = knownFeatures;
       while (isMigrating(this.#records.rows))

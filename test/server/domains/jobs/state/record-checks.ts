@@ -64,6 +64,11 @@ export function checkRecords(stored: ReadonlyMap<string, Row>): void {
     (key) => [key, jobGroupIn(rows.get(key)).released] as const,
   );
   assert.deepEqual(new Map(released), releasedOf([...records, ...keyed]));
+  for (const key of keysWith(jobGroupPrefix)) {
+    const { front } = jobGroupIn(rows.get(key));
+    const isThere = [...records, ...keyed].some(({ token }) => token === front?.to);
+    assert.ok(front === undefined || isThere, `the front of ${key} is no job`);
+  }
 }
 
 /** The number of jobs outside their lane that are not apart, by the key of the group. */
