@@ -132,10 +132,11 @@ export class DrawnCommands {
 
   #changeOfGroup(): TransactionCommand {
     const random = this.#random;
-    const group = random.pick(["a", "b", "c", null]);
+    const group = random.pick(["a", "b", "c", ""]) || null;
     const changes = ["limit", "limit", "pause", "resume", "resume", "resume", "close"] as const;
     const change = group === null ? "limit" : random.pick(changes);
-    const limit = random.pick([null, { max: 1, perMs: 60 }, { max: 2, perMs: 60 }]);
+    const max = random.below(3);
+    const limit = max === 0 ? null : { max, perMs: 60 };
     return transactionWith([], { op: "changeJobGroup", queue, group, change, limit });
   }
 
