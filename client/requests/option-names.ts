@@ -125,6 +125,10 @@ export const checkedMethods = {
   ),
   "series.delete": deletesRange(write, [...timesOfSeries, ...narrowingNames]),
   "objects.delete": deletesRange(call),
+  "the selection of queues": deletesRange(["prefix"]),
+  "the selection of streams": deletesRange(["prefix"]),
+  "queues.delete": deletesRange(call),
+  "streams.delete": deletesRange(call),
 
   put: guarded(
     writes([...conditional, "contentType", "ttl", "lease", "expiresAt"]),
@@ -244,6 +248,8 @@ export const checkedMethods = {
   "jobs.schedules": reads(call),
   "jobs.progress": reads(call),
   stream: reads(["keep", "ttl", "expiresAt"]),
+  "queues.list": reads(call),
+  "streams.list": reads(call),
   "stream.info": reads(call),
   "stream.read": reads([...call, "after", "live", "level", "maxStale"]),
   "series.get": reads([...read, ...timesOfSeries, "points"]),

@@ -161,6 +161,9 @@ const fitEveryShard: typeof ofShardOne = {
   locks: ["GET /v1/locks?prefix=cart/ada/"],
   elections: ["GET /v1/elections?prefix=cart/ada/"],
   listStreams: ["GET /v1/streams?prefix=cart/ada/"],
+  deleteStreams: ["DELETE /v1/streams?prefix=cart/ada/none/"],
+  listQueues: ["GET /v1/queues?prefix=cart/ada/"],
+  deleteQueues: ["DELETE /v1/queues?prefix=cart/ada/none/"],
   call: ["POST /v1/objects/cart/%61da/add"],
 };
 

@@ -31,6 +31,7 @@ import { lookupOperations } from "./lookup-operations.ts";
 import { accessTo } from "../store/queue-access.ts";
 import { getLostTokens } from "./lost-tokens.ts";
 import { deleteQueue, deleteQueueCommand } from "./queue-deletion.ts";
+import { prefixDeclarations } from "./queues-by-prefix.ts";
 import { countsOf } from "../store/queue-survey.ts";
 import { scheduleOperations, schedulesCommand } from "./schedule-operations.ts";
 import { getSteps, signalCommand, signalJob, stepsCommand } from "./step-operations.ts";
@@ -240,6 +241,7 @@ export const jobDeclarations: readonly Declaration[] = [
   ...groupCommands,
   keepJobHistory,
   findRecords,
+  ...prefixDeclarations,
   ...[finishJob, ...jobBatchOperations].map(onShardOfQueue),
   { ...otherPaths("due"), pattern: "/v1/jobs/:queue{[^/]*}/due/*" },
   { ...otherPaths("take"), pattern: "/v1/jobs/:queue{[^/]*}/take/*" },

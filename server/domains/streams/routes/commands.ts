@@ -32,6 +32,7 @@ import {
   readPage,
   storedLines,
 } from "./command-reader.ts";
+import { deleteStreams, deleteStreamsCommand } from "./deletion.ts";
 import { listAppends, listStreams, offsetField, type ListedStream } from "./listing.ts";
 
 const nameWord = withTraits(
@@ -288,12 +289,14 @@ export const streamToolDeclarations: readonly Declaration[] = [
     checkWith: "stream show",
   },
   listStreams,
+  deleteStreams,
   listAppends,
   appendCommand,
   readCommand,
   followCommand,
   closeCommand,
   deleteCommand,
+  deleteStreamsCommand,
   showCommand,
   listCommand,
 ];
