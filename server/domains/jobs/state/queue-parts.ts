@@ -11,6 +11,7 @@
  *   - A scan shows parts only if its range names them, or with `withAddresses`.
  */
 
+import { pendingMsIn } from "../../../../client/wire/pending-result.ts";
 import type { Index } from "../../../raft/entry.ts";
 import { compareKeys, type KeyRange } from "../../../state/commands/key-range.ts";
 import type { Row, RowRevisions } from "../../../state/commands/row.ts";
@@ -152,7 +153,11 @@ export class QueueParts extends RowsLayer {
     if (checks === undefined) return undefined;
     return {
       covers: (key) => checks.covers(key),
-      rejectionOfName: (key, value) => checks.rejectionOfName(key, value),
+      // A worker replaces the placeholder of its result, which the rows below do not show.
+      rejectionOfName: (key, value) =>
+        isAddress(key) && pendingMsIn(this.get(key)?.contentType) !== null
+          ? null
+          : checks.rejectionOfName(key, value),
       rejectionOf: (changes) => {
         const parts = [...changes].filter(
           ([key, row]) => row !== null && isPart(this, { contentType: null, ...row, key }),
