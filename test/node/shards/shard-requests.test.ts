@@ -125,6 +125,9 @@ const ofShardOne: Record<string, readonly [request: string, body?: Body]> = {
   signalJob: [`POST ${queue}/signal`, { id: "a", name: "go" }],
   suspendJob: [`POST ${queue}/${job}/suspend`, { wakeAt: 1 }],
   listJobs: [`GET ${queue}/list?state=failed`],
+  listJobRecords: [`GET ${queue}/records`],
+  setJobRecords: [`PUT ${queue}/records`, { all: true }],
+  rerunJob: [`POST ${queue}/rerun`, { id: "a" }],
   queueStatus: [`GET ${queue}/status`],
   cancelJob: [`DELETE ${queue}/job?id=a`],
   retryJobs: [`POST ${queue}/retry`],
@@ -163,6 +166,7 @@ const fitEveryShard: typeof ofShardOne = {
   listStreams: ["GET /v1/streams?prefix=cart/ada/"],
   deleteStreams: ["DELETE /v1/streams?prefix=cart/ada/none/"],
   listQueues: ["GET /v1/queues?prefix=cart/ada/"],
+  findJobRecords: ["GET /v1/job-records?prefix=cart/ada/"],
   deleteQueues: ["DELETE /v1/queues?prefix=cart/ada/none/"],
   call: ["POST /v1/objects/cart/%61da/add"],
 };
