@@ -113,6 +113,8 @@ export class DrawnStore {
       this.#writeRequest();
       for (let at = 0; at < 3; at++) this.#writeKey();
     }
+    for (const queue of this.queues) this.#writeOrphans(queue);
+    this.#writeExcessOfRecaps(must(this.queues[0], "there is a queue"));
     this.#runOnAll(written({ op: "deleteRange", range: prefixRange("many/1"), limit: 9 }));
   }
 
@@ -202,6 +204,34 @@ export class DrawnStore {
       },
     ]);
     shard.run(written(operation));
+  }
+
+  #takenJob(queue: string, value: Uint8Array) {
+    const [shard, id] = [this.#shardOf(`${queue}/`), `id${this.#count++}`];
+    const token = jobToken(shard.applied.appliedTimeMs, id);
+    const state = jobStateBytes({ attempt: 1, isTaken: true, keepIdMs: 50_000 });
+    shard.run(written({ op: "putJob", queue, token, state, value, contentType: null }));
+    return { shard, id, token };
+  }
+
+  /** No slice follows, so the rows that name the children are still there. */
+  #writeOrphans(queue: string): void {
+    const { shard, id, token } = this.#takenJob(queue, utf8Bytes("parent"));
+    const line = lineOf({ kind: "children", name: "c", at: 0, queue, link: "l", ids: [`${id}c`] });
+    shard.run(written({ op: "appendStep", queue, token, isSignal: false, line }));
+    shard.run(written({ op: "cancelById", queue, id, children: true, wallMs: firstDateMs }));
+  }
+
+  /** One entry removes only 4 MiB of recaps. */
+  #writeExcessOfRecaps(queue: string): void {
+    const bound = (bytes: number) => written({ op: "setRecaps", queue, all: null, bytes });
+    const shard = this.#shardOf(`${queue}/`);
+    shard.run(bound(1 << 30));
+    for (let at = 0; at < 66; at++) {
+      const { token } = this.#takenJob(queue, new Uint8Array(65_536));
+      shard.run(written({ op: "finishJob", queue, token, result: null }));
+    }
+    shard.run(bound(1));
   }
 
   #writeSeries(): void {

@@ -20,6 +20,8 @@ import { indexListIn } from "../../../server/domains/indexes/state/index-list.ts
 import { entriesPrefix, textOf } from "../../../server/domains/indexes/state/index-rows.ts";
 import { dueSlices } from "../../../server/domains/indexes/state/slices.ts";
 import { recordKeyOf } from "../../../server/domains/jobs/state/job-record.ts";
+import { orphansPrefix } from "../../../server/domains/jobs/state/orphans.ts";
+import { recapExcessPrefix } from "../../../server/domains/jobs/state/sheet-codec.ts";
 import { leasesPrefix } from "../../../server/domains/jobs/state/taken-jobs.ts";
 import {
   isHidden,
@@ -191,12 +193,15 @@ export class StoreReads {
       const hidden = [recordKeyOf(queue, ""), leasesPrefix(queue)].flatMap((prefix) =>
         listed(store, prefix),
       );
+      // The key of such a row has a hash of the name that the queue had at first.
+      const orphans = listed(store, `${orphansPrefix}${queue}\0`).map(textOf).sort();
+      const hasExcess = rowIn(store, recapExcessPrefix + queue) !== null;
       const next = runIn(
         store,
         written({ op: "nextJobs", queue, finish: [], take: 3, leaseMs: 900 }),
       );
       assert.ok(next.op === "transaction");
-      return [hidden.map((row) => rowText(store, row)), next.results];
+      return [hidden.map((row) => rowText(store, row)), orphans, hasExcess, next.results];
     });
   }
 
