@@ -17,15 +17,15 @@ export function useDomains(domains: readonly object[]): void {
 
 /**
  * Returns a function that builds the table at its first call. Do not call it while a module loads, because the list imports the core.
- * `Part` is the part of a domain's declaration that the table reads. `Domain` (`server/domains/domain.ts`) must extend it.
+ * The parameter of `build` names the part of a declaration that the table reads. `Domain` (`server/domains/domain.ts`) must extend it.
  */
-export function domainTable<Part, Table extends object>(
-  build: (domains: readonly Part[]) => Table,
+export function domainTable<Table extends object>(
+  build: (domains: readonly never[]) => Table,
 ): () => Table {
   let table: Table | undefined;
   const built = (): Table => {
     assert(listed !== null, "the program has imported server/app/domains.ts");
-    return build(listed as readonly Part[]);
+    return build(listed as readonly never[]);
   };
   return () => (table ??= built());
 }

@@ -88,7 +88,7 @@ export class JobExchange {
     const take = gone.aborted ? 0 : count;
     const { store, node } = this.#port;
     // The exchange may wait here for a leader, so it must not carry a time that only this node has.
-    const wallMs = node.replica.awaitsClocks === true ? 0 : clocksOf(node).wallMs;
+    const wallMs = node.replica.awaitsClocks ? 0 : clocksOf(node).wallMs;
     const exchange = transactionOf([], { op: "nextJobs", queue, finish, take, leaseMs, wallMs });
     return store.transact(exchange, once);
   }

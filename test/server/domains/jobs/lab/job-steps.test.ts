@@ -711,7 +711,10 @@ story(
     assert.match(await run("job signal q j approval yes"), /is JSON/);
     await run(`job signal q j approval '{"by":"sales"}'`);
     assert.equal(await jobs.result("j"), { value: { by: "sales" } });
-    assert.match(await run("job steps q j"), /waitFor {2}approval {2}signalled {2}\{"by":"sales"\}/);
+    assert.match(
+      await run("job steps q j"),
+      /waitFor {2}approval {2}signalled {2}\{"by":"sales"\}/,
+    );
     assert.match(await run("job steps q other"), /no job with this id/);
     await worker.stop();
   },

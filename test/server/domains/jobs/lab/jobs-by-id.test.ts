@@ -167,7 +167,11 @@ testScene(
     const signal = { op: "signalJob", queue: "q", id: "j", name: "go" };
     const send = (...then: object[]) => scene.ask("POST", "/v1/txn", { then });
     for (const value of ["yes", "", "1e999", '1,"x":2', "\uFEFF1", "[".repeat(2_000), { a: 1 }])
-      assert.is((await send({ ...signal, value })).json["field"], "then[0].value", String(value));
+      assert.is(
+        (await send({ ...signal, value })).json["field"],
+        "then[0].value",
+        JSON.stringify(value),
+      );
     for (const [name, value] of Object.entries({ queue: "", id: "", children: 1, running: true })) {
       const { json: problem } = await send({ op: "cancelJob", queue: "q", id: "j", [name]: value });
       assert.is(problem["field"], `then[0].${name}`);
@@ -214,7 +218,7 @@ story("an option replaces its default, and a default applies only where it can",
   const grouped = plain.with({ group: "a" }).schedule("s", { every: "1d" }, 3);
   assert.is((await rejection(grouped)).field, "group");
   for (const wrong of [{ id: "a" }, { keep: "soon" }, { rety: [] }])
-    assert.throws(() => plain.with(wrong as never), new RegExp(Object.keys(wrong).join()));
+    assert.throws(() => plain.with(wrong), new RegExp(Object.keys(wrong).join()));
 });
 
 test.run();
