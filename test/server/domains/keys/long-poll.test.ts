@@ -2,6 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import "../../../../server/app/domains.ts";
 import type { GetAnswer } from "../../../../server/store/store.ts";
 import type { ReadOptions } from "../../../../server/store/options.ts";
 import { defaultLimits } from "../../../../server/limits.ts";
