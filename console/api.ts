@@ -38,7 +38,7 @@ type ErrorTraits = Partial<Pick<RequestError, "isUnsure" | "isOfOneTry" | "dupli
 export const codeOf = (error: unknown): string => (error instanceof RequestError ? error.code : "");
 
 export interface Request {
-  readonly method?: "GET" | "POST" | "DELETE";
+  readonly method?: "GET" | "POST" | "PUT" | "DELETE";
   readonly headers?: Readonly<Record<string, string>>;
   /** Sent as JSON. */
   readonly body?: unknown;

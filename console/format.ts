@@ -52,13 +52,15 @@ export const durationText = (ms: number): string => inUnits(ms, times);
 
 const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5 };
 
-/** The text of the field "Expires after" in milliseconds. A node would take a bare number as seconds, so this throws without a unit. */
-export function expiryMs(typed: string): number {
+/** The text of a field in milliseconds. A node would take a bare number as seconds, so this throws without a unit. */
+export function typedTimeMs(typed: string, label: string): number {
   const [, count, unit = ""] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(typed) ?? [];
   if (count === undefined)
-    throw new Error("under Expires after, enter a number with a unit, such as 30s, 5m, 2h or 90d");
+    throw new Error(`under ${label}, enter a number with a unit, such as 30s, 5m, 2h or 90d`);
   return Number(count) * (unitsMs[unit] ?? NaN);
 }
+
+export const expiryMs = (typed: string): number => typedTimeMs(typed, "Expires after");
 
 /** For a time that counts down in whole seconds. */
 export const leftText = (ms: number): string =>
@@ -72,6 +74,10 @@ export const timeText = (wallMs: number): string => new Date(wallMs).toLocaleTim
 
 export const momentText = (wallMs: number): string =>
   new Date(wallMs).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" });
+
+/** A date and a time with its seconds. */
+export const instantText = (wallMs: number): string =>
+  new Date(wallMs).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
 
 /** At least `digits` digits and two decimal places, without zeros at the end. `kv series` prints the same figures. */
 function roundedText(number: number, digits: number): string {

@@ -55,9 +55,7 @@ async function holdersPage(
 
 export function jobGroupsTable(view: OpenView, queue: string, group: string | null): HTMLElement {
   const empty =
-    group === null
-      ? "No group is at its limit. Jobs in groups wait only for a worker."
-      : `The group ${keyText(group)} is not at its limit. Its jobs wait only for a worker.`;
+    group === null ? "No job holds up its group." : `No job holds up the group ${keyText(group)}.`;
   return pagedTable(view, {
     label: "Jobs that hold up a group",
     columns: ["Job", "Group", "Value", "Tries", "Holds up"],

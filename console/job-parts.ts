@@ -9,23 +9,26 @@ import {
   momentText,
   relativeText,
 } from "./format.ts";
-import type { OpenView } from "./open-view.ts";
+import { tellInNextView, type OpenView } from "./open-view.ts";
 import {
   deleteJob,
+  findRecord,
+  rerunJob,
   retryJob,
+  type JobName,
+  type JobRecord,
   type JobStage,
   type JobValue,
   type ListedJob,
   type QueueStatus,
+  type RateLimit,
   type ShownJob,
 } from "./queue-jobs.ts";
 import { valueStart } from "./value.ts";
-import { confirmed, viewAddress } from "./view.ts";
+import { confirmed, go, note, viewAddress } from "./view.ts";
 
-type JobName = Pick<ListedJob, "id" | "uniqueId">;
-
-const jobAddress = (name: string, { id, uniqueId = id }: JobName): string =>
-  viewAddress("queues", { name, job: uniqueId });
+const jobAddress = (name: string, { id, uniqueId = id, end }: JobName): string =>
+  viewAddress("queues", { name, job: uniqueId, end: end?.toString() });
 
 /** A link within a sentence. */
 export const jobLink = (queue: string, job: JobName): HTMLElement =>
@@ -60,15 +63,27 @@ export function waitText({ waitsFor = [], waitingSinceMs = 0 }: ListedJob): stri
   return `${subject} since ${momentText(waitingSinceMs)}`;
 }
 
+export const heldText = "The nodes keep no records of ended jobs until their upgrade is complete.";
+
+export const rateText = ({ max, perMs }: RateLimit): string =>
+  `${amountText(max, "job")} in ${durationText(perMs)}`;
+
 /** Such as `paused and limited to 5 jobs in 1 s`. Empty if nothing holds back the jobs. */
-export const gateText = ({ paused, limit, concurrency }: QueueStatus): string =>
+export const gateText = ({
+  paused,
+  limit,
+  groupLimit,
+  concurrency,
+}: Pick<QueueStatus, "paused" | "limit" | "groupLimit" | "concurrency">): string =>
   [
     ...(paused ? ["paused"] : []),
-    ...(limit
-      ? [`limited to ${amountText(limit.max, "job")} in ${durationText(limit.perMs)}`]
-      : []),
+    ...(limit ? [`limited to ${rateText(limit)}`] : []),
+    ...(groupLimit ? [`limited to ${rateText(groupLimit)} for each group`] : []),
     ...(concurrency ? [`limited to ${amountText(concurrency, "job")} at a time`] : []),
   ].join(" and ");
+
+const subjectOf = ({ id, uniqueId = id }: JobName): string =>
+  `job ${keyText(id)}${uniqueId === id ? "" : ` (${uniqueId})`}`;
 
 interface StagedJob {
   readonly queue: string;
@@ -78,12 +93,11 @@ interface StagedJob {
 
 /** For a job that no worker has. The buttons act only on this revision of the job. */
 export function jobButtons(view: OpenView, { queue, job, stage }: StagedJob): HTMLElement[] {
-  const { id, uniqueId = id } = job;
-  const subject = `job ${keyText(id)}${uniqueId === id ? "" : ` (${uniqueId})`}`;
+  const subject = subjectOf(job);
   const retry = async () => {
     const { retried, outdated } = await retryJob(queue, job, view.signal);
     if (outdated) return `Deleted ${subject}, because its id has a newer value.`;
-    return retried > 0 && h("span", "Job ", jobLink(queue, job), " is due again.");
+    return retried > 0 && h("span", "Retried job ", jobLink(queue, job), ".");
   };
   const remove = async () => {
     const text =
@@ -93,4 +107,28 @@ export function jobButtons(view: OpenView, { queue, job, stage }: StagedJob): HT
   };
   const retrying = stage === "failed" ? [view.button("Retry", subject, retry)] : [];
   return [...retrying, view.button("Delete…", subject, remove)];
+}
+
+/** False if the record lacks the value. */
+export function rerunButton(view: OpenView, queue: string, job: JobRecord): HTMLElement | false {
+  const [subject, id] = [subjectOf(job), job.uniqueId ?? job.id];
+  const rerun = async () => {
+    const text =
+      "It is added again with the same value. All its steps run again, so a payment or a mail in them is repeated. Its kept result is deleted.";
+    if (!(await confirmed({ title: `Rerun ${subject}?`, text, action: "Rerun" }))) return null;
+    // The nodes rerun the newest record of an id, which may have another value.
+    const newest = (await findRecord({ queue, id }, view.signal))?.record;
+    if (newest === undefined) return false;
+    if (newest.revision !== job.revision)
+      throw new Error(
+        "nothing was done, because a later job with this id has ended; rerun that job",
+      );
+    await rerunJob(queue, id, view.signal);
+    const said = h("span", "Added job ", jobLink(queue, { id: job.id }), " again.");
+    if (!view.query.has("job")) return said;
+    tellInNextView(note("good", said));
+    go("queues", { name: queue, job: job.id });
+    return null;
+  };
+  return job.valueOmitted !== true && view.button("Rerun…", subject, rerun);
 }

@@ -1,42 +1,27 @@
-/** The steps and the children of one job. The last cell of a row opens to the whole result, or to the errors. */
+/** The outcomes of the steps of one job, and its children. The last cell of a row opens to the whole result, or to the errors. */
 
 import {
   childrenMax,
   placeText,
-  summariesOf,
   type StepProblem,
   type StepRecord,
-  type StepSummary,
 } from "../client/wire/step-records.ts";
 import { expandable, h, nameCell, type Child, type LiveRow } from "./dom.ts";
-import { linesText, momentText, timeText } from "./format.ts";
+import { linesText, timeText } from "./format.ts";
+import type { JobEvent } from "./job-events.ts";
+import type { SeenJob } from "./job-lookup.ts";
 import { idCell } from "./job-parts.ts";
 import { listTable } from "./paged-table.ts";
-import type { JobSteps, JobValue } from "./queue-jobs.ts";
+import type { JobValue } from "./queue-jobs.ts";
 import { valuePanel } from "./value-panel.ts";
 import { valueIn, valueStart } from "./value.ts";
 
-type ShownTable<Data> = readonly [element: HTMLElement, show: (data: Data) => void];
+export type ShownTable<Data> = readonly [element: HTMLElement, show: (data: Data) => void];
 
 const resultPanel = (name: string, result: JobValue): HTMLElement =>
   valuePanel(name, valueIn(result), `Result of ${name}`);
 
 // ------------------------------------------------------------------ steps
-
-interface Step extends StepSummary {
-  /** The failed tries, the oldest first. */
-  readonly tries: readonly StepRecord[];
-}
-
-function stepsIn({ records, wallMs }: JobSteps): Step[] {
-  const tries = new Map<string, StepRecord[]>();
-  for (const record of records) {
-    if (record.kind === "try") tries.set(record.name, [...(tries.get(record.name) ?? []), record]);
-  }
-  return summariesOf(records, wallMs, momentText)
-    .map((step) => ({ ...step, tries: (step.kind === "step" && tries.get(step.name)) || [] }))
-    .toReversed();
-}
 
 /** The form in which a worker stores the last error of a step (`client/jobs/step-errors.ts`). */
 interface StoredError {
@@ -79,9 +64,12 @@ const tryParts = (failed: StepRecord, at: number): Child[] => [
 ];
 
 /** `opened` has the names of the open steps, because a further try replaces the cell. */
-function outcomeCell({ name, state, value, error, tries }: Step, opened: Set<string>): Child {
+export function outcomeCell(
+  { name, state, value, error, tries = [] }: JobEvent,
+  opened: Set<string>,
+): Child {
   if (error !== undefined)
-    return expandable(h("span.bad", valueStart({ value: error }).text), () => [
+    return expandable(h("span.bad", valueStart({ value: error.replace(/\n.*/s, "") }).text), () => [
       h("pre.bad", linesText(error)),
       value !== undefined && resultPanel(name, { value }),
     ]);
@@ -100,24 +88,6 @@ function outcomeCell({ name, state, value, error, tries }: Step, opened: Set<str
   cell.open = opened.has(name);
   cell.addEventListener("toggle", () => (cell.open ? opened.add(name) : opened.delete(name)));
   return cell;
-}
-
-export function stepsTable(): ShownTable<JobSteps> {
-  const opened = new Set<string>();
-  const lineOf = (step: Step): LiveRow => {
-    const { kind, name, state, storedMs, value, tries } = step;
-    return [
-      `${kind} ${storedMs} ${tries.length} ${value?.length} ${name}`,
-      nameCell(name),
-      kind,
-      h("div.state", state, state === "done" && tries.length > 0 && ` in try ${tries.length + 1}`),
-      storedMs !== undefined && momentText(storedMs),
-      () => outcomeCell(step, opened),
-    ];
-  };
-  const columns = ["Name", "Kind", "State", "Since", "Result"];
-  const [table, show] = listTable({ label: "Steps", columns }, lineOf);
-  return [h("div.steps", table), (steps) => show(stepsIn(steps))];
 }
 
 // ------------------------------------------------------------------ children
@@ -170,7 +140,8 @@ function endCell({ name, at, end }: ChildJob): Child {
 }
 
 /** `readable` has prefixes of keys. A child in another queue gets no link. */
-export function childrenTable(): ShownTable<JobSteps & { readonly readable: readonly string[] }> {
+export function childrenTable(): ShownTable<SeenJob> {
+  let openText = "";
   let prefixes: readonly string[] = [];
   const lineOf = (child: ChildJob): LiveRow => {
     const { name, at, queue, id, end } = child;
@@ -182,7 +153,7 @@ export function childrenTable(): ShownTable<JobSteps & { readonly readable: read
       nameCell(`${name} [${at}]`),
       h(
         "div.state",
-        end === undefined ? "open" : end.problem ? problemTexts[end.problem] : "finished",
+        end === undefined ? openText : end.problem ? problemTexts[end.problem] : "finished",
       ),
       () => endCell(child),
     ];
@@ -191,7 +162,8 @@ export function childrenTable(): ShownTable<JobSteps & { readonly readable: read
   const [table, show] = listTable({ label: "Children", columns }, lineOf);
   return [
     h("div.steps", table),
-    ({ records, readable }) => {
+    ({ records, readable, record }) => {
+      openText = record ? "end not recorded" : "open";
       prefixes = readable;
       show(childrenIn(records));
     },

@@ -13,8 +13,9 @@
  *   tokens.ts    access tokens, for admins                  series.ts    charts of numbers over time
  *   keyspaces.ts replicas on nodes (`shard-grid.ts`)        keyspace-choice.ts  the keyspace of the views of data
  *   objects.ts   kinds and their objects (`object.ts`)      calls.ts     their alarms and messages
- *   queues.ts    queues and their jobs (`queue-jobs.ts`)    queue-search.ts  finds the queues among all keys
- *   job.ts       one job (`job-steps.ts`)                   job-groups.ts  the jobs that hold up groups
+ *   queues.ts    queues and their jobs (`queue-jobs.ts`)    queue-list.ts  finds the queues (`queue-search.ts`)
+ *   job.ts       one job (`job-lookup.ts`, `job-steps.ts`)  job-timeline.ts  its events (`job-events.ts`)
+ *   ended-jobs.ts finished and cancelled jobs               group-control.ts  job groups (`job-groups.ts`)
  *   streams.ts   streams (`stream-requests.ts`)             stream.ts    one stream and its appends
  *   object-keys.ts the internal keys of objects             history-entry.ts  the state that Back restores
  *   listing.ts   reads keys                                 preview.ts   the start of values in a list

@@ -52,7 +52,7 @@ const queueIn = (entry: string): string | null =>
   null;
 
 /** Failed jobs belong to the queue that they come from. */
-function ownerOf(name: string): string {
+export function ownerOf(name: string): string {
   const suffix = failedQueue("");
   return (name.endsWith(suffix) && name.slice(0, -suffix.length)) || name;
 }

@@ -1,11 +1,13 @@
-/** Queues with the numbers of their jobs, and the jobs and schedules of one queue. */
+/** Queues with the numbers of their jobs, and the jobs, records, groups and schedules of one queue. */
 
 import { failedQueue } from "../server/domains/jobs/state/job-rows.ts";
 import { tabMayWrite, readableBelow } from "./access.ts";
 import { codeOf, nodeTimeMs, RequestError } from "./api.ts";
 import { h, nameLink, searchField, setText, type LiveRow } from "./dom.ts";
+import { endedJobs, recordFilterIn, recordsText } from "./ended-jobs.ts";
 import {
   amountText,
+  bytesText,
   countText,
   durationText,
   keyText,
@@ -13,7 +15,8 @@ import {
   relativeText,
   visibleText,
 } from "./format.ts";
-import { jobGroupsAddress, jobGroupsTable } from "./job-groups.ts";
+import { groupsSection } from "./group-control.ts";
+import { jobGroupsAddress } from "./job-groups.ts";
 import {
   errorLines,
   gateText,
@@ -25,16 +28,8 @@ import {
   waitText,
 } from "./job-parts.ts";
 import { jobView } from "./job.ts";
-import { keysAndJobsFrom } from "./listing.ts";
 import { tell, type OpenView } from "./open-view.ts";
-import {
-  choiceBar,
-  choiceIn,
-  countLink,
-  pagedTable,
-  pageLines,
-  type TablePage,
-} from "./paged-table.ts";
+import { choiceBar, choiceIn, countLink, pagedTable, type TablePage } from "./paged-table.ts";
 import {
   jobsPage,
   jobStages,
@@ -46,7 +41,7 @@ import {
   type ListedJob,
   type QueueStatus,
 } from "./queue-jobs.ts";
-import { searchQueues } from "./queue-search.ts";
+import { noQueueCodes, queuesPage } from "./queue-list.ts";
 import { confirmed, go, note, trail, viewAddress, type View } from "./view.ts";
 
 const stages = Object.keys(jobStages) as JobStage[];
@@ -59,8 +54,11 @@ export function queuesView(view: OpenView): View {
 
 // ------------------------------------------------------------------ all queues
 
-/** The errors for a name that no queue can have, or whose queue the token may not read. */
-const noQueueCodes = new Set(["bad_request", "cross_shard", "not_found", "forbidden"]);
+function recordsCell(name: string, { records }: QueueStatus): HTMLElement {
+  if (!records?.bytes) return h("span");
+  const href = viewAddress("queues", { name, show: "finished" });
+  return countLink(bytesText(records.bytes), { href, show: "of records", name });
+}
 
 function heldBackCell(name: string, status: QueueStatus): HTMLElement {
   const [gate, { waitingInGroups = 0 }] = [gateText(status), status];
@@ -83,7 +81,15 @@ async function queueLines(found: string, signal: AbortSignal): Promise<LiveRow[]
         }),
       );
       const heldBack = heldBackCell(name, status);
-      return [[found, nameLink(viewAddress("queues", { name }), name), ...numbers, heldBack]];
+      return [
+        [
+          found,
+          nameLink(viewAddress("queues", { name }), name),
+          ...numbers,
+          recordsCell(name, status),
+          heldBack,
+        ],
+      ];
     } catch (error) {
       if (!noQueueCodes.has(codeOf(error))) throw error;
     }
@@ -95,8 +101,7 @@ function allQueues(view: OpenView): View {
   const { query } = view;
   const begin = query.get("begin") ?? "";
   const read = async (start: string | undefined, visible: AbortSignal): Promise<TablePage> => {
-    const search = { prefixes: await readableBelow(begin), start, namesMax: pageLines };
-    const found = await searchQueues((selection) => keysAndJobsFrom(selection, visible), search);
+    const found = await queuesPage(await readableBelow(begin), start, visible);
     const lines = await Promise.all(found.names.map((name) => queueLines(name, visible)));
     const skipped = found.skipped.map(keyText).join(", ");
     const remark = `Large folders were not searched to the end: ${skipped}. Enter one above to search it.`;
@@ -106,7 +111,7 @@ function allQueues(view: OpenView): View {
       remark: skipped === "" ? undefined : remark,
     };
   };
-  const columns = ["Queue", ...Object.values(jobStages), "Held back"];
+  const columns = ["Queue", ...Object.values(jobStages), "Records", "Held back"];
   const empty = "There are no queues here.";
   return {
     title: "Queues",
@@ -119,7 +124,7 @@ function allQueues(view: OpenView): View {
       pagedTable(view, { label: "Queues", columns, empty, read, isCostly: true }),
       h(
         "p.quiet",
-        "A queue is listed while it has unfinished jobs, schedules, a pause or a limit. Waiting workers do not count.",
+        "A queue is listed while it has jobs, records, results, schedules or settings. Waiting workers do not count.",
       ),
     ],
   };
@@ -135,6 +140,8 @@ const jobCell = (queue: string, job: ListedJob): HTMLElement =>
     job.group !== undefined && h("div.cut.quiet", `group ${keyText(job.group)}`),
     job.waitsInGroup === true &&
       h("div", h("a", { href: jobGroupsAddress(queue, job.group) }, "waits for earlier jobs")),
+    job.heldByGroup === true &&
+      h("div", h("a", { href: jobGroupsAddress(queue, job.group) }, "held back by its group")),
     job.holdsUp !== undefined && h("div.warn", `holds up ${amountText(job.holdsUp, "job")}`),
     job.waitsFor !== undefined && h("div.error.quiet", `waits for ${waitText(job)}`),
     errorLines(job),
@@ -213,16 +220,22 @@ async function retryAll(name: string, signal: AbortSignal): Promise<string | fal
   return `Retried ${amountText(retried, "job")}.${outdated > 0 ? deleted : ""}`;
 }
 
-const choices = { ...jobStages, groups: "In groups" } as const;
+const choices = {
+  ...jobStages,
+  finished: "Finished",
+  cancelled: "Cancelled",
+  groups: "Groups",
+} as const;
+
+const isEnded = (choice: string) => choice === "finished" || choice === "cancelled";
 
 function oneQueue(view: OpenView, name: string): View {
   const { query } = view;
   const chosen = choiceIn(choices, query.get("show"));
   const [bar, showCount] = choiceBar(choices, chosen, (show) =>
-    viewAddress("queues", { name, show }),
+    viewAddress("queues", { name, show, ...(isEnded(show) && recordFilterIn(query)) }),
   );
-  const inGroups = bar.lastElementChild as HTMLElement;
-  inGroups.hidden = chosen !== "groups";
+  const records = h("p.quiet", { hidden: !isEnded(chosen) });
   const gate = h("p.warn", { hidden: true });
   const retry = view.button("Retry all…", "failed jobs", () => retryAll(name, view.signal));
   retry.hidden = true;
@@ -234,8 +247,8 @@ function oneQueue(view: OpenView, name: string): View {
     retry.hidden = !mayRetry || status.failed === 0;
     const { waitingInGroups = 0 } = status;
     for (const each of stages) showCount(each, countText(status[stateOf[each]]));
-    showCount("groups", countText(waitingInGroups));
-    inGroups.hidden = chosen !== "groups" && waitingInGroups === 0;
+    showCount("groups", waitingInGroups > 0 ? `${countText(waitingInGroups)} waiting` : "");
+    setText(records, recordsText(status));
     gate.hidden = gateText(status) === "";
     setText(gate, `This queue is ${gateText(status)}.`);
   };
@@ -248,8 +261,11 @@ function oneQueue(view: OpenView, name: string): View {
       gate,
       h("div.tools", bar, goToJob, retry),
       chosen === "groups"
-        ? jobGroupsTable(view, name, query.get("group"))
-        : jobsTable(view, name, chosen),
+        ? groupsSection(view, name, query.get("group") || null)
+        : isEnded(chosen)
+          ? endedJobs(view, name, chosen)
+          : jobsTable(view, name, chosen),
+      records,
       schedulesTable(view, name),
     ],
   };

@@ -45,6 +45,7 @@ function allStreams(view: OpenView): View {
   };
   const narrow = (changed: Readonly<Record<string, string>>): void =>
     go("streams", { begin, find, queue, job, ...changed });
+  const isCostly = search.fits !== undefined;
   const columns = ["Stream", "State", "Type", "Expires"];
   const empty = begin || search.fits ? "No stream matches." : "There are no streams here.";
   return {
@@ -57,7 +58,7 @@ function allStreams(view: OpenView): View {
         searchField("Only names that contain", find ?? "", (text) => narrow({ find: text })),
       ),
       job !== undefined && note("info", `Only the outputs of job ${keyText(job)} are shown.`),
-      pagedTable(view, { label: "Streams", columns, empty, read }),
+      pagedTable(view, { label: "Streams", columns, empty, read, isCostly }),
     ],
   };
 }

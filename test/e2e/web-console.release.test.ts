@@ -55,7 +55,7 @@ const views = {
   "#objects?kind=show&id=nothing": "This object has no stored state.",
   "#queues": "mail/eu",
   "#queues?name=mail/eu": "to Ada",
-  "#queues?name=mail/eu&show=groups": "No group is at its limit.",
+  "#queues?name=mail/eu&show=groups": "No job holds up its group.",
   "#queues?name=mail/eu&show=failed": "to <b>Dan</b>",
   "#queues?name=nothing": "No job is due.",
   "#locks": "There are no elections now.",

@@ -142,6 +142,30 @@ export async function addStuckOrder(kv: Client, id: string, markup = ""): Promis
   return { children: { tea, cups, pot } };
 }
 
+/** Runs a job of `{shop}/orders` to its end. Its first run fails, and it is refunded after a signal. Some texts begin with `markup`. */
+export async function addRefundedOrder(kv: Client, id: string, markup = ""): Promise<void> {
+  const [orders, parcels] = [kv.jobs("{shop}/orders"), kv.jobs("{shop}/shipping")];
+  const options = { id, contentType, group: `${markup}ada`, keepResult: "1h", retry: [300] };
+  await orders.add('{"customer":"Ada","cents":4150}', options);
+  let runs = 0;
+  const handler = async (job: ResumableJob): Promise<string> => {
+    if (++runs === 1) throw new Error(`${markup}the shop is starting`);
+    await job.step("charge", () => ({ receipt: "R-77" }));
+    await job.children("pack", parcels, ["tea"]);
+    await job.waitFor(`${markup}delivery`, { timeout: "3d" });
+    await job.step("refund", () => ({ cents: 4_150 }));
+    return "refunded";
+  };
+  const worker = orders.work(handler, { onError: () => {} });
+  await (await parcels.take({ wait: "1m" }))?.finish({ result: "box of tea" });
+  await until("the order waits", 60_000, async () =>
+    (await orders.get(id))?.waitsFor?.includes(`${markup}delivery`),
+  );
+  await orders.signal(id, `${markup}delivery`, { damaged: `${markup}wet box` });
+  await orders.result(id);
+  await worker.stop();
+}
+
 /** Adds three jobs to a group with a limit of 1. The first one, whose id is `holder`, waits an hour for its next try. */
 export async function addHeldUpGroup(
   kv: Client,

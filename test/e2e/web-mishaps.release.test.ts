@@ -54,7 +54,7 @@ function scenarios(path: string): void {
       const page = await opened(scope, "#queues?name=click&show=failed");
       // The note of the first result moves the table.
       await pressInRow(page, / one /, "Retry");
-      await page.getByText("is due again").waitFor();
+      await page.getByText("Retried job").waitFor();
       await pressInRow(page, / two /, "Retry");
       await tableRow(page, / two /).waitFor({ state: "detached" });
       await page.mouse.down({ clickCount: 2 });
@@ -82,7 +82,7 @@ function scenarios(path: string): void {
     await pressInRow(slow, /01 01/, "Retry");
     await arrived.promise;
     await pressInRow(fast, /01 01/, "Retry");
-    await fast.getByText("is due again").waitFor();
+    await fast.getByText("Retried job").waitFor();
     released.resolve();
     await slow.getByText("Nothing was done").waitFor();
     assert.equal(await kv.jobs("tabs").count(), { due: 1, later: 0 });
@@ -101,8 +101,8 @@ function scenarios(path: string): void {
       return tries === 1 ? route.abort() : route.fulfill({ response });
     });
     await pressInRow(page, / letter /, "Retry");
-    const result = page.getByText(/is due again|no leader|Nothing was done/);
-    assert.match(await result.innerText(), "is due again");
+    const result = page.getByText(/Retried job|no leader|Nothing was done/);
+    assert.match(await result.innerText(), "Retried job");
     assert.equal(await kv.jobs("lost").count(), { due: 1, later: 0 });
   });
 

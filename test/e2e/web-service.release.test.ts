@@ -155,7 +155,8 @@ function scenarios(path: string): void {
       page.setDefaultTimeout(0);
       const received = await meter(page);
       await linkIn(page, "Queues").click();
-      await page.getByText(/Large folders were not searched to the end: .*user\/\./).waitFor();
+      await linkIn(page, "59,999 due in video").waitFor();
+      assert.is(await page.getByText("Large folders were not searched").count(), 0);
       await linkIn(page, "59,999 due in video").click();
       await linkIn(page, "Later 40,000").waitFor();
       await page.getByRole("button", { name: "Next page of Jobs" }).click();

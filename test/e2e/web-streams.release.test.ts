@@ -197,7 +197,11 @@ function scenarios(path: string): void {
     await page.getByText("Closed", { exact: true }).waitFor();
     assert.equal([tries, await messages(page)], [2, ['"It is 42."']]);
     await linkIn(page, id).click();
+    await page.locator(".facts b").getByText("Finished").waitFor();
+    await linkIn(page, reply.name).waitFor();
+    await jobs.cancel(id, { finished: true });
     await linkIn(page, "Search the streams").click();
+    await page.getByText("Only the outputs of job").waitFor();
     await linkIn(page, reply.name).waitFor();
     assert.equal(await names(page), [reply.name]);
   });

@@ -1,5 +1,5 @@
 /**
- * Pictures of every view of the console, in light, in dark and on a phone, for people to look at. `console.png` and `light-job.png` are the
+ * Pictures of every view of the console, in light, in dark and on a phone, for people to look at. `console.png` and `light-finished-job.png` are the
  * pictures of the manual, before `pngquant --quality 80-95` makes them smaller.
  */
 
@@ -12,7 +12,12 @@ import { Cluster, type ClusterNode } from "../e2e/cluster.ts";
 import { createKeyspaceAt, outcomeAt } from "../e2e/keyspaces.ts";
 import type { Scope } from "../e2e/scope.ts";
 import { pauseFor } from "../e2e/wait.ts";
-import { addHeldUpGroup, addJobsAndObjects, addStuckOrder } from "../e2e/web-data.ts";
+import {
+  addHeldUpGroup,
+  addJobsAndObjects,
+  addRefundedOrder,
+  addStuckOrder,
+} from "../e2e/web-data.ts";
 import { browserPath, openConsole, Pages, showLayout, startBrowser } from "../e2e/web-page.ts";
 import { run } from "./run.ts";
 
@@ -95,6 +100,8 @@ const pictures: readonly (readonly [
       for (const summary of await page.locator("summary").all()) await summary.click();
     },
   ],
+  ["finished-jobs", "#queues?name={shop}/orders&show=finished"],
+  ["finished-job", "#queues?name={shop}/orders&job=order:40"],
   ["waiting-jobs", "#queues?name=hooks"],
   ["held-up-groups", "#queues?name=hooks&show=groups"],
   [
@@ -220,6 +227,7 @@ await run(async (scope) => {
   const [cluster, browser] = await Promise.all([Cluster.start(scope), startBrowser(scope, path)]);
   const node = cluster.node(1);
   const kv = await addJobsAndObjects(scope, node);
+  await addRefundedOrder(kv, "order:40");
   await addStuckOrder(kv, "order:41");
   await kv.put("{shop}/orders/progress/order:41", '{"done":2,"of":3}', { ttl: "1h" });
   await addHeldUpGroup(kv, "hooks", { group: "customer/7", holder: "hook:7" });

@@ -71,7 +71,7 @@ function scenarios(path: string): void {
     assert.is(await keyLinks.count(), 0);
     await button(page, `Delete… job ${id}`).click();
     await answerDialog(page, "Delete");
-    await page.getByText("This job has ended").waitFor();
+    await stateIs(page, "Cancelled");
     assert.is((await scene().kv.jobs("mail/eu").status()).failed, 1);
     await page.locator("h1 a").last().click();
     await linkIn(page, "Failed 1").waitFor();
@@ -220,7 +220,7 @@ function scenarios(path: string): void {
     await job?.finish({ result: "encoded" });
     await stateIs(page, "Finished");
     assert.is(await region(page, "Result").innerText(), "encoded");
-    assert.is(await region(page, "Value").count(), 0);
+    assert.is(await shownValue(page), "raw");
   });
 
   scenario("each job of one id has its own view", async (scope) => {
@@ -313,7 +313,7 @@ function scenarios(path: string): void {
     await answerDialog(page, "Delete");
     await page.getByText("Deleted job hook:7.").waitFor();
     await page.goBack();
-    await page.getByText("The group <b>7 is not at its limit.").waitFor();
+    await page.getByText("No job holds up the group <b>7.").waitFor();
     const next = await jobs.take({ wait: "10s" });
     await tableRow(page, /^hook:7 second <b>7 ping Lease ends /).waitFor();
     await next?.finish();
@@ -334,12 +334,14 @@ function scenarios(path: string): void {
     await until("it sleeps", patienceMs, async () => (await jobs.get("large"))?.waitsFor);
     await worker.stop();
     const page = await opened(scope, addressOf(jobs.name, { job: "large" }));
+    await tableRow(page, /^part 0 step done /).waitFor();
+    await button(page, "Newest first").click();
     await tableRow(page, /^report step/)
       .locator("summary")
       .click();
     await button(page, "Show all 200 kB").click();
     assert.ok((await region(page, "Result of report").textContent())?.endsWith('last line"'));
-    for (let turns = 0; turns < 4; turns++) await button(page, "Next page of Steps").click();
+    for (let turns = 0; turns < 4; turns++) await button(page, "Next page of Timeline").click();
     await tableRow(page, /^part 0 step done /).waitFor();
     await button(page, "Show all 1 MB").click();
     const shown = await page.locator("pre.JSON").textContent();
@@ -371,7 +373,7 @@ function scenarios(path: string): void {
       "{shop}/parcels/failed/",
       addressOf("{shop}/parcels/failed", { job: children.cups }),
     );
-    await failed.getByText("out of cups").waitFor();
+    await region(failed, "Last error").getByText("out of cups").waitFor();
   });
 }
 

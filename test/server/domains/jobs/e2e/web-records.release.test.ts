@@ -1,0 +1,297 @@
+/** Ended jobs, their timelines and job groups in the console, in a keyspace with shards and during a hold. */
+
+import type { Locator, Page } from "playwright-core";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { lacksProgram } from "../../../../harness/skipped.ts";
+import { Cluster } from "../../../../e2e/cluster.ts";
+import { createKeyspaceAt } from "../../../../e2e/keyspaces.ts";
+import { scenario, type Scope, shared } from "../../../../e2e/scope.ts";
+import { until } from "../../../../e2e/wait.ts";
+import { addRefundedOrder, clientAt, tokenWith } from "../../../../e2e/web-data.ts";
+import {
+  answerDialog,
+  browserPath,
+  button,
+  findingsOf,
+  linkIn,
+  logInWith,
+  openConsole,
+  Pages,
+  pressInRow,
+  search,
+  shownValue,
+  startBrowser,
+  tableRow,
+  visit,
+} from "../../../../e2e/web-page.ts";
+
+const orderId = "order:41/<b>ä+&#?";
+const patienceMs = 30_000;
+
+const region = (page: Page, name: string): Locator =>
+  page.getByRole("region", { name, exact: true });
+
+const stateIs = (page: Page, state: string): Promise<void> =>
+  page.locator(".facts b").getByText(state, { exact: true }).waitFor();
+
+const names = (page: Page, table: string): Promise<string[]> =>
+  region(page, table).locator("tbody td:first-child").allInnerTexts();
+
+const alerts = (page: Page): Locator => page.getByRole("alert").filter({ hasText: /./ });
+
+const addressOf = (queue: string, parameters: Record<string, string> = {}): string =>
+  `#queues?${new URLSearchParams({ keyspace: "shop", name: queue, ...parameters }).toString()}`;
+
+async function assertFitsAndIsAccessible(page: Page): Promise<void> {
+  const overflows = (): number =>
+    [document.documentElement, ...document.querySelectorAll(".frame")].filter(
+      (each) => each.scrollWidth > each.clientWidth,
+    ).length;
+  assert.equal(await findingsOf(page), []);
+  for (const width of [390, 940, 1280]) {
+    await page.setViewportSize({ width, height: 720 });
+    assert.is(await page.evaluate(overflows), 0, `${width} px`);
+  }
+}
+
+function scenarios(path: string): void {
+  const scene = shared(async (scope) => {
+    const [cluster, browser] = await Promise.all([
+      Cluster.start(scope, { size: 1 }),
+      startBrowser(scope, path),
+    ]);
+    const node = cluster.node(1);
+    await createKeyspaceAt(node, { name: "shop", shards: 2, replicas: 1 });
+    const kv = clientAt(scope, node, "shop");
+    await addRefundedOrder(kv, orderId, "<i>");
+    return { cluster, node, kv, pages: await Pages.of(browser) };
+  });
+  const opened = (scope: Scope, view: string): Promise<Page> =>
+    openConsole(scope, scene().pages, { node: scene().node, view });
+
+  async function finishJob(queue: string, value: string, options: { id: string; group?: string }) {
+    const jobs = scene().kv.jobs(queue);
+    await jobs.add(value, { ...options, keepId: 0 });
+    await (await jobs.take({ wait: "10s" }))?.finish();
+  }
+
+  scenario("the list of queues leads to the reason for a refund", async (scope) => {
+    const page = await opened(scope, "#queues?keyspace=shop");
+    await page.getByRole("link", { name: /of records in \{shop\}\/orders$/ }).click();
+    await page.getByText(/^The records take .* of at most 16.8 MB\. The oldest is from /).waitFor();
+    await tableRow(page, /Ada.* result refunded group <i>ada /).waitFor();
+    await assertFitsAndIsAccessible(page);
+    await linkIn(page, orderId).click();
+    await stateIs(page, "Finished");
+    assert.equal(
+      (await names(page, "Timeline")).filter((name) => name !== "Run").join(),
+      "Added,charge,pack,<i>delivery,<i>delivery,refund,Finished",
+    );
+    await tableRow(page, /^Run job failed .*<i>the shop is starting/).waitFor();
+    await tableRow(page, /^<i>delivery signal received .*"damaged":"<i>wet box"/).waitFor();
+    assert.is(await region(page, "Last error").count(), 0);
+    assert.match(await shownValue(page), '"cents": 4150');
+    assert.is(await region(page, "Result").innerText(), "refunded");
+    const starts = await page
+      .locator(".track div")
+      .evaluateAll((bars) => bars.map((bar) => Number.parseFloat(bar.style.left)));
+    assert.equal([starts[0], starts.at(-1)], [0, 100]);
+    assert.equal(
+      starts,
+      starts.toSorted((a, b) => a - b),
+    );
+    await assertFitsAndIsAccessible(page);
+    await region(page, "Children").getByRole("link").click();
+    await linkIn(page, orderId).click();
+    await tableRow(page, /^refund step done /).waitFor();
+  });
+
+  scenario("after Retry, the page of a plain job says how it has ended", async (scope) => {
+    const jobs = scene().kv.jobs("{plain}");
+    await jobs.add("letter", { retry: [] });
+    await (await jobs.take({ wait: "10s" }))?.fail("no stamp");
+    const page = await opened(scope, addressOf(jobs.name, { show: "failed" }));
+    await tableRow(page, /letter/)
+      .getByRole("link")
+      .click();
+    await stateIs(page, "Failed");
+    await page.getByRole("button", { name: /^Retry job/ }).click();
+    await (await jobs.take({ wait: "10s" }))?.finish();
+    await stateIs(page, "Finished");
+    await tableRow(page, /^Run job failed .*no stamp/).waitFor();
+    assert.not.match(await page.locator("main").innerText(), /due again|never added/);
+  });
+
+  scenario("a cancelled job shows its open wait, and what its record lacks", async (scope) => {
+    const jobs = scene().kv.jobs("{large}");
+    const worker = jobs.work(async (job) => {
+      if (job.id === "long") await job.step("report", () => "x".repeat(70_000));
+      await job.sleep("rest", "1h");
+    });
+    scope.onEnd(() => worker.stop());
+    for (const [id, value] of Object.entries({ wide: "x".repeat(70_000), long: "" })) {
+      await jobs.add(value, { id });
+      await until("it sleeps", patienceMs, async () => (await jobs.get(id))?.waitsFor);
+      await jobs.cancel(id);
+    }
+    const page = await opened(scope, addressOf(jobs.name, { show: "cancelled" }));
+    await tableRow(page, /^wide \(too large for the record\)/).waitFor();
+    await linkIn(page, "wide").click();
+    await stateIs(page, "Cancelled");
+    await page.getByText("The record lacks the value").waitFor();
+    await tableRow(page, /^rest sleep open when the job ended /).waitFor();
+    assert.is(await page.getByRole("button", { name: /Rerun/ }).count(), 0);
+    await page.goBack();
+    await search(page, "Go to a job", "long");
+    await page.getByText("The record lacks the later steps").waitFor();
+  });
+
+  scenario("finished jobs are paged, and filtered by id, group and time", async (scope) => {
+    await scene().kv.jobs("{many}").records({ all: true });
+    for (let at = 10; at < 40; at++)
+      await finishJob("{many}", "", { id: `j${at}`, group: at < 12 ? "<b>&a" : "b" });
+    const page = await opened(scope, addressOf("{many}", { show: "finished" }));
+    await button(page, "Next page of Jobs").click();
+    await linkIn(page, "j10").waitFor();
+    const filter = async (label: string, text: string, shown: Locator): Promise<string[]> => {
+      const form = await page.locator("form.tools").elementHandle();
+      await page.getByLabel(label, { exact: true }).fill(text);
+      await button(page, "Filter").click();
+      await form?.waitForElementState("hidden");
+      await shown.waitFor();
+      return names(page, "Jobs");
+    };
+    const [none, j10] = [page.getByText("No finished job matches."), linkIn(page, "j10")];
+    assert.equal(await filter("Group", "<b>&a", j10), ["j11", "j10"]);
+    assert.equal(await filter("Id", "j10", j10), ["j10"]);
+    assert.equal(await filter("Ended before", "2020-01-02T03:04", none), []);
+    assert.is(await page.getByLabel("Ended before").inputValue(), "2020-01-02T03:04");
+    await filter("Ended from", "2021-01-02T03:04", alerts(page).getByText("is before"));
+    assert.equal(await filter("Ended before", "", j10), ["j10"]);
+  });
+
+  scenario("each record of an id has its page, and only the newest is rerun", async (scope) => {
+    const jobs = scene().kv.jobs("{again}");
+    await jobs.records({ all: true });
+    for (const value of ["older", "newer"]) await finishJob(jobs.name, value, { id: "a" });
+    const page = await opened(scope, addressOf(jobs.name, { show: "finished" }));
+    await pressInRow(page, /older/, "Rerun…");
+    await answerDialog(page, "Rerun");
+    await alerts(page).getByText("a later job with this id has ended").waitFor();
+    assert.is((await jobs.status()).due, 0);
+    await tableRow(page, /older/).getByRole("link").click();
+    assert.is(await shownValue(page), "older");
+    await linkIn(page, "All records with this id").click();
+    await tableRow(page, /newer/).getByRole("link").click();
+    await stateIs(page, "Finished");
+    await button(page, "Rerun… job a").click();
+    await answerDialog(page, "Rerun");
+    await stateIs(page, "Due");
+    await jobs.records({ all: false });
+    const job = await jobs.take({ wait: "10s" });
+    assert.is(job?.text(), "newer");
+    await job?.finish();
+    // The earlier records must not pass for the end of this job.
+    await page.getByText("This job has finished or was cancelled. It has no record").waitFor();
+  });
+
+  scenario("a group is paused, limited and resumed, and its queue is not", async (scope) => {
+    const [jobs, name] = [scene().kv.jobs("{hooks}"), "<b>a&b"];
+    const group = jobs.group(name);
+    const page = await opened(scope, addressOf(jobs.name));
+    await linkIn(page, "Groups").click();
+    await search(page, "Go to a group", name);
+    await button(page, `Pause group ${name}`).click();
+    await stateIs(page, "Paused");
+    const limit = async (max: string, per: string, said: string): Promise<void> => {
+      await page.getByLabel("At most this many jobs").fill(max);
+      await page.getByLabel("In this time").fill(per);
+      await button(page, "Set limit").click();
+      await page.getByText(said).waitFor();
+    };
+    await limit("", "1m", "enter a whole number");
+    await limit("5", "60", "enter a number with a unit");
+    await limit("5", "1m", `Limited group ${name} to 5 jobs in 1 min.`);
+    await assertFitsAndIsAccessible(page);
+    const [own, ofQueue] = [await group.status(), await jobs.status()];
+    assert.equal(
+      [own.paused, own.limit?.max, ofQueue.paused, ofQueue.limit],
+      [true, 5, false, null],
+    );
+    await jobs.add("ping", { id: "p", group: name });
+    await visit(page, addressOf(jobs.name, { job: "p" }));
+    await page.getByText("Its group is paused and limited to 5 jobs in 1 min.").waitFor();
+    await visit(page, addressOf(jobs.name, { show: "groups" }));
+    await tableRow(page, /Paused 5 jobs in 1 min$/)
+      .getByRole("link")
+      .click();
+    await button(page, `Remove limit of group ${name}`).click();
+    await page.getByText("Removed the limit").waitFor();
+    await button(page, `Resume group ${name}`).click();
+    await stateIs(page, "Not paused");
+    assert.is((await group.status()).limit, null);
+    assert.is((await jobs.take({ wait: "10s" }))?.id, "p");
+  });
+
+  scenario("many queues with only records come in pages, each of them once", async (scope) => {
+    const queues = Array.from({ length: 30 }, (_, at) => `inbox/${at + 10}`);
+    for (const name of queues) {
+      await scene().kv.jobs(name).add("", { id: "a" });
+      await scene().kv.jobs(name).cancel("a");
+    }
+    const page = await opened(scope, "#queues?keyspace=shop&begin=inbox/");
+    await linkIn(page, "inbox/10").waitFor();
+    const first = await names(page, "Queues");
+    await button(page, "Next page of Queues").click();
+    await linkIn(page, "inbox/39").waitFor();
+    assert.equal([...first, ...(await names(page, "Queues"))], queues);
+  });
+
+  scenario("during a hold, the views work without records", async (scope) => {
+    const cluster = await Cluster.start(scope, { size: 1, flags: ["--features-of", "2.0.0"] });
+    const node = cluster.node(1);
+    const jobs = clientAt(scope, node).jobs("mail");
+    await jobs.add("letter", { id: "a", group: "g" });
+    const page = await openConsole(scope, scene().pages, { node, view: "#queues" });
+    await linkIn(page, "1 due in mail").click();
+    await linkIn(page, "Finished").click();
+    await page.getByText("The nodes keep no records").waitFor();
+    await visit(page, "#queues?name=mail&show=groups&group=g");
+    await stateIs(page, "Not paused");
+    assert.is(await alerts(page).count(), 0);
+    await button(page, "Pause group g").click();
+    await alerts(page).getByText("queue-parts").waitFor();
+    await visit(page, "#queues?name=mail&job=a");
+    await stateIs(page, "Due");
+    await (await jobs.take({ wait: "10s" }))?.finish();
+    await stateIs(page, "Finished");
+    await page.getByText("The nodes keep no records").waitFor();
+    assert.is(await alerts(page).count(), 0);
+  });
+
+  scenario("a token that reads one queue finds its records, and no button", async (scope) => {
+    const { cluster, node } = scene();
+    cluster.token = await tokenWith(node, { admin: true });
+    const page = await opened(scope, "#queues?keyspace=shop");
+    const shop = { read: ["{shop}/orders/"] };
+    await logInWith(page, await tokenWith(node, { keyspaces: { shop } }));
+    await page.getByRole("link", { name: /of records in/ }).click();
+    await linkIn(page, orderId).click();
+    await stateIs(page, "Finished");
+    const changes = page.getByRole("button", { name: /Rerun|Pause|limit/ });
+    assert.is(await changes.count(), 0);
+    await linkIn(page, "<i>ada").click();
+    await stateIs(page, "Not paused");
+    assert.equal([await changes.count(), await alerts(page).count()], [0, 0]);
+  });
+}
+
+const found = browserPath();
+if (found === null) {
+  test("ended jobs in the console", () => lacksProgram("no Chromium here (Debian: chromium)"));
+} else {
+  scenarios(found);
+}
+
+test.run();
