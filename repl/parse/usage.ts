@@ -50,15 +50,22 @@ export function commandUsage(command: DeclaredCommand): string {
 
 const actionOf = ({ name }: DeclaredCommand): string => name.split(" ")[1] ?? "";
 
+/** Such as `add, back: the first text. list: the second text`. */
+function helpByActions(commands: readonly DeclaredCommand[], name: string): string {
+  const takers = commands.filter(({ flags }) => flags?.[name] !== undefined);
+  return [...Map.groupBy(takers, ({ flags }) => flags?.[name])]
+    .map(([help, same]) => `${same.map(actionOf).join(", ")}: ${help}`)
+    .join(". ");
+}
+
 /** If several commands have flags, the help of each flag names its actions. */
 function flagsOf(commands: readonly DeclaredCommand[]): PromptUsage["flags"] {
   const flags: Record<string, PromptFlag> = {};
   for (const { flags: own = {}, fields } of commands) {
     for (const [name, help = ""] of Object.entries(own)) {
       const { label, isRepeated, word, offeredWords } = traitsOf(fields[name] as Field);
-      const takers = commands.filter((each) => each.flags?.[name] !== undefined);
       flags[flagNameOf(name)] ??= {
-        help: commands.length > 1 ? `${takers.map(actionOf).join(", ")}: ${help}` : help,
+        help: commands.length > 1 ? helpByActions(commands, name) : help,
         ...(label !== undefined && { value: label }),
         ...(isRepeated && { isList: true }),
         ...(word === "key" && { isKey: true }),
