@@ -11,6 +11,7 @@ import {
   bytesOfSheet,
   encodeSheet,
   placeOfSheet,
+  rangeErasurePrefix,
   recapExcessPrefix,
   recapHeadPrefix,
   sheetIn,
@@ -67,4 +68,15 @@ export const recapRows: readonly RowKind[] = [
   },
   oneForEachQueue(recapHeadPrefix),
   oneForEachQueue(recapExcessPrefix),
+  {
+    ...ofRecaps,
+    prefix: rangeErasurePrefix,
+    // A renamed queue would leave the range, and its erased recaps would show again.
+    split(_, split) {
+      split.addProblem(
+        "the backup was made while the records of deleted queues were being erased; make a new backup, or restore this one without --shards and back that keyspace up",
+      );
+      return [];
+    },
+  },
 ];

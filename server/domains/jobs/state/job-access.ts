@@ -1,5 +1,6 @@
 /** The table through which operations read and change jobs. `job-table.ts` stores it, and `job-overlay.ts` collects its changes. */
 
+import type { KeyRange } from "../../../state/commands/key-range.ts";
 import type { Rows, Table } from "../../../state/rows/rows.ts";
 import type { JobGroups } from "./job-groups.ts";
 import type { Job } from "./job-record.ts";
@@ -20,6 +21,8 @@ export interface Jobs extends JobReader, Table {
   recapSettings(queue: string): RecapSettings;
   /** The entry writes the recap at its end. */
   keepRecap(recap: NewRecap): void;
+  /** Forgets the unwritten recaps of the queues that the range covers. */
+  dropRecaps(range: KeyRange): void;
   /** Executes a slice of the migration. */
   migrate(): void;
   /** Executes a slice of `part-migration.ts`. */

@@ -2,13 +2,14 @@
 
 import { must } from "../../../base/assert.ts";
 import { dueKey, jobValueKey } from "./job-rows.ts";
+import type { KeyRange } from "../../../state/commands/key-range.ts";
 import type { Row } from "../../../state/commands/row.ts";
 import type { TokenRange } from "./job-order.ts";
 import { isRefill, recordKeyOf, refilledJob, type Job, type QueuedJob } from "./job-record.ts";
 import type { Jobs } from "./job-access.ts";
 import { stemStart } from "./reused-ids.ts";
 import type { JobReader } from "./stored-jobs.ts";
-import type { NewRecap, RecapSettings } from "./recaps.ts";
+import { recapsOutside, type NewRecap, type RecapSettings } from "./recaps.ts";
 
 export type JobChange = readonly [before: Job | null, after: Job | null];
 
@@ -26,6 +27,7 @@ export class JobOverlay implements Jobs {
   readonly #rows: ReadonlyMap<string, Row | null>;
   #hasStem = false;
   #recaps: NewRecap[] | null = null;
+  #deletedRanges: KeyRange[] | null = null;
 
   constructor(base: BaseJobs, rows: ReadonlyMap<string, Row | null> = new Map()) {
     this.#base = base;
@@ -118,6 +120,11 @@ export class JobOverlay implements Jobs {
     (this.#recaps ??= []).push(recap);
   }
 
+  dropRecaps(range: KeyRange): void {
+    this.#recaps &&= recapsOutside(range, this.#recaps);
+    (this.#deletedRanges ??= []).push(range);
+  }
+
   migrate(): void {}
 
   migrateParts(): void {}
@@ -128,6 +135,7 @@ export class JobOverlay implements Jobs {
 
   /** Call it after the rows of the transaction are applied, because they may have changed the same jobs through their keys. */
   applyChanges(jobs: Jobs): void {
+    for (const range of this.#deletedRanges ?? []) jobs.dropRecaps(range);
     for (const recap of this.#recaps ?? []) jobs.keepRecap(recap);
     for (const [before, after] of this.changes) {
       const { queue, id, token } = must(before ?? after, "a change has a job");

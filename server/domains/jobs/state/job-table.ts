@@ -27,6 +27,7 @@ import {
   leaseLane,
   tokenOf,
 } from "./job-rows.ts";
+import type { KeyRange } from "../../../state/commands/key-range.ts";
 import { noBytes, type Row } from "../../../state/commands/row.ts";
 import { type QueueNews, QueueListeners } from "./queue-news.ts";
 import type { Rows } from "../../../state/rows/rows.ts";
@@ -51,7 +52,13 @@ import type { Jobs } from "./job-access.ts";
 import { migrateParts } from "./part-migration.ts";
 import { QueueParts } from "./queue-parts.ts";
 import { writeSheets } from "./recap-sheets.ts";
-import { recapSettingsIn, recapSettingsKey, type NewRecap, type RecapSettings } from "./recaps.ts";
+import {
+  recapSettingsIn,
+  recapSettingsKey,
+  recapsOutside,
+  type NewRecap,
+  type RecapSettings,
+} from "./recaps.ts";
 
 export interface JobObserver {
   /** Call it before the change. */
@@ -178,6 +185,10 @@ export class JobTable extends StoredJobs implements Jobs {
 
   keepRecap(recap: NewRecap): void {
     (this.#recaps ??= []).push(recap);
+  }
+
+  dropRecaps(range: KeyRange): void {
+    this.#recaps &&= recapsOutside(range, this.#recaps);
   }
 
   migrate(jobsMax: number = sliceLimits.jobs): void {

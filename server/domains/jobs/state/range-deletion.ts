@@ -5,7 +5,7 @@
  * |---|---|
  * | missing | is rejected, unless it is the range of all keys. Then it counts as `delete` |
  * | `keep` | loses only the keys of users |
- * | `delete` | loses them too. The range must not have the steps of a job without that job |
+ * | `delete` | loses them too, and the recaps of its queues. The range must not have the steps of a job without that job |
  */
 
 import { rejected, type Failed } from "../../../state/commands/failed.ts";
@@ -20,6 +20,7 @@ import { dueKey, jobOfKey, jobOfValueKey, mayBeOfJob, tokenOf } from "./job-rows
 import { prefixesIn, queueOfPrefix, tokensIn } from "./job-view.ts";
 import { jobWithPage } from "./key-collisions.ts";
 import { isAddress, partAt, partRangeOf, queueOfAddress } from "./part-addresses.ts";
+import { eraseRecapsInRange } from "./recap-ranges.ts";
 import type { JobReader } from "./stored-jobs.ts";
 
 const onlyKeys = { reverse: false, keysOnly: true, indexOnly: true, onlyKeys: true };
@@ -40,6 +41,11 @@ export function runRangeDeletion(
   if (!Array.isArray(keys)) return keys;
   const page = choice === "delete" ? pageWithoutItsJob(rows, keys) : undefined;
   if (page !== undefined) return rejected("stepsInUse", page);
+  // A deletion that reaches its limit is repeated, and its jobs may leave recaps until then.
+  if (choice === "delete" && keys.length !== operation.limit) {
+    jobsIn(rows).dropRecaps(range);
+    eraseRecapsInRange(run, range);
+  }
   for (const key of keys) rows.remove(key);
   run.deletesLeft -= keys.length;
   return { op, deleted: keys.length };

@@ -6,6 +6,7 @@ import { noRows } from "../../../state/keys/declared-needs.ts";
 import { addsNothing, administers, type LogOperations } from "../../../state/keys/log-operation.ts";
 import { keySize } from "../../../state/keys/row-sizes.ts";
 import { duePrefix } from "./job-rows.ts";
+import { continueRangeErasure } from "./recap-ranges.ts";
 import { eraseRecaps, setRecaps, shedRecaps, trimRecaps } from "./recap-sheets.ts";
 import { recapSettingsKey, type RecapFilter } from "./recaps.ts";
 import { sheetNameLength } from "./sheet-codec.ts";
@@ -79,7 +80,7 @@ export const recapOperations: LogOperations<RecapOperation> = {
     ...slice,
     forms: [{ code: 52, fields: {} }],
     run(_, run) {
-      trimRecaps(run);
+      if (!continueRangeErasure(run)) trimRecaps(run);
       return done;
     },
   },

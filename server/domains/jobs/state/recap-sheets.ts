@@ -7,6 +7,7 @@
  * | `\0ended/QUEUE\0REVISION NTH BYTES` | a `Sheet`, with a deadline |
  * | `\0ended-head/QUEUE` | a `RecapHead`. It exists while the queue has a sheet |
  * | `\0ended-excess/QUEUE` | empty. The queue is above its bound, and slices of the leader remove the rest |
+ * | `\0ended-range/REVISION` | a `RangeErasure` (`recap-ranges.ts`) |
  * | `QUEUE/due/_ended` | the `RecapSettings`, unless they are the default |
  *
  * The key of a sheet has its size. So neither an expiry nor the removal of the oldest sheets reads a value.
@@ -35,6 +36,7 @@ import {
   recapExcessPrefix,
   recapHeadIn,
   recapHeadPrefix,
+  revisionText,
   sheetIn,
   sheetKey,
   sheetsOf,
@@ -44,14 +46,14 @@ import {
   type SheetPlace,
 } from "./sheet-codec.ts";
 
-interface Scope {
+export interface SheetScope {
   readonly rows: Rows;
   readonly revision: Index;
 }
 
 /** These numbers decide what an entry does, so a change needs a feature. */
 const fullSheetBytes = 64 << 10;
-const removedMax = { sheets: 1_024, bytes: 4 << 20 };
+export const removedMax = { sheets: 1_024, bytes: 4 << 20 };
 const spareBytesMax = 32 << 10;
 const shedQueuesMax = 256;
 const shedShare = 1 / 8;
@@ -59,12 +61,12 @@ const shedShare = 1 / 8;
 const encoder = new TextEncoder();
 
 /** The sheets of one queue during a change. Call `save` after the last change. */
-class QueueSheets {
+export class QueueSheets {
   readonly head: RecapHead;
-  readonly #scope: Scope;
+  readonly #scope: SheetScope;
   readonly #queue: string;
 
-  constructor(scope: Scope, queue: string) {
+  constructor(scope: SheetScope, queue: string) {
     this.head = recapHeadIn(scope.rows.get(recapHeadPrefix + queue));
     this.#scope = scope;
     this.#queue = queue;
@@ -82,13 +84,15 @@ class QueueSheets {
     this.head.bytes -= bytesOfSheet(key);
   }
 
-  /** Removes the oldest sheets until it has freed `bytes`, or has used up `left`. */
-  removeOldest(bytes: number, left = { ...removedMax }): void {
+  /** Removes the oldest sheets until it has freed `bytes`, or has used up `left`. It stops at the sheets of the entry `before`. */
+  removeOldest(bytes: number, left = { ...removedMax }, before?: number): void {
+    const range = prefixRange(sheetsOf(this.#queue));
+    const end = before === undefined ? range.end : range.start + revisionText(before);
     const keys: string[] = [];
     // With an effort, the table remembers where the deleted rows are.
     const effort = new ScanEffort(Infinity);
     const options = { reverse: false, keysOnly: true, indexOnly: true, effort };
-    for (const { key } of this.#scope.rows.scan(prefixRange(sheetsOf(this.#queue)), options)) {
+    for (const { key } of this.#scope.rows.scan({ start: range.start, end }, options)) {
       keys.push(key);
       bytes -= bytesOfSheet(key);
       left.bytes -= bytesOfSheet(key);
@@ -118,7 +122,7 @@ const settingsOf = (rows: RowReader, queue: string): RecapSettings =>
 
 /** Writes the recaps of one entry. */
 export function writeSheets(
-  scope: Scope,
+  scope: SheetScope,
   all: readonly NewRecap[],
   bytesMaxOf: (queue: string) => number,
 ): void {
@@ -159,7 +163,7 @@ export function afterSheetExpiry(rows: Rows, key: string, revision: Index): numb
   return 0;
 }
 
-export function setRecaps(scope: Scope, { queue, all, bytes }: SetRecapsOperation): void {
+export function setRecaps(scope: SheetScope, { queue, all, bytes }: SetRecapsOperation): void {
   const { rows, revision } = scope;
   const before = settingsOf(rows, queue);
   const after = { all: all ?? before.all, bytes: bytes ?? before.bytes };
@@ -170,7 +174,7 @@ export function setRecaps(scope: Scope, { queue, all, bytes }: SetRecapsOperatio
 }
 
 /** Returns the number of erased recaps. */
-export function eraseRecaps(scope: Scope, operation: EraseRecapsOperation): number {
+export function eraseRecaps(scope: SheetScope, operation: EraseRecapsOperation): number {
   const { queue } = operation;
   const sheets = new QueueSheets(scope, queue);
   let count = 0;
@@ -193,7 +197,7 @@ export const queueWithExcess = (rows: RowReader): string | undefined =>
   firstKeysIn(rows, prefixRange(recapExcessPrefix), 1)[0]?.slice(recapExcessPrefix.length);
 
 /** A slice for a queue that is still above its bound. */
-export function trimRecaps(scope: Scope): void {
+export function trimRecaps(scope: SheetScope): void {
   const queue = queueWithExcess(scope.rows);
   if (queue !== undefined) new QueueSheets(scope, queue).save(settingsOf(scope.rows, queue).bytes);
 }
@@ -210,7 +214,7 @@ export const sheddableBytes = (rows: RowReader): number =>
   firstHeads(rows).reduce((bytes, row) => bytes + recapHeadIn(row).bytes, 0);
 
 /** A slice while space is short. The largest queues lose a share of their recaps, and the leader then measures again. */
-export function shedRecaps(scope: Scope): void {
+export function shedRecaps(scope: SheetScope): void {
   const queues = firstHeads(scope.rows)
     .map((row) => ({ queue: row.key.slice(recapHeadPrefix.length), ...recapHeadIn(row) }))
     .sort((a, b) => b.bytes - a.bytes);

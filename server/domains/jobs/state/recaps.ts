@@ -10,12 +10,20 @@
 
 import { Buffer } from "node:buffer";
 import { decodeJson, isCount } from "../../../base/json.ts";
+import { afterPrefix, compareKeys, type KeyRange } from "../../../state/commands/key-range.ts";
 import { noBytes, type Row } from "../../../state/commands/row.ts";
 import type { RowReader, Rows } from "../../../state/rows/rows.ts";
 import { jobsIn } from "./job-access.ts";
 import type { JobPast } from "./job-past.ts";
 import type { Job } from "./job-record.ts";
-import { dueKey, originOfFailed, priorityOf, scheduleLane } from "./job-rows.ts";
+import {
+  dueKey,
+  duePrefix,
+  jobValueKey,
+  originOfFailed,
+  priorityOf,
+  scheduleLane,
+} from "./job-rows.ts";
 import { fieldsOf, jobStateIn, keptMsOf, usesSteps } from "./job-state.ts";
 import { pageKey } from "./step-pages.ts";
 
@@ -78,6 +86,15 @@ export function isRecapOf({ id, group }: RecapFilter, recap: Recap): boolean {
   const hasId = id === null || id === recap.id || id === state.id;
   return hasId && (group === null || group === state.group);
 }
+
+/** Whether a deletion of the range deletes the queue. Its right to write is then also the right to erase the recaps. */
+export const coversQueue = ({ start, end }: KeyRange, queue: string): boolean =>
+  compareKeys(start, duePrefix(queue)) <= 0 &&
+  compareKeys(afterPrefix(jobValueKey(queue, "")), end) <= 0;
+
+/** The recaps that stay after a deletion of the range. */
+export const recapsOutside = (range: KeyRange, all: readonly NewRecap[]): NewRecap[] =>
+  all.filter(({ queue }) => !coversQueue(range, queue));
 
 const hasMoreToTell = ({ state, past }: Job): boolean =>
   state.attempt > 1 ||

@@ -15,6 +15,8 @@ export const sheetPrefix = "\0ended/";
 export const recapHeadPrefix = "\0ended-head/";
 export const recapExcessPrefix = "\0ended-excess/";
 
+export const rangeErasurePrefix = "\0ended-range/";
+
 export const sheetsOf = (queue: string): string => `${sheetPrefix}${queue}\0`;
 
 // ------------------------------------------------------------------ keys

@@ -7,7 +7,9 @@ import { notImplemented, type Failure, type Result } from "../../../store/failur
 import { valueBytesMax, type Row } from "../../../state/commands/row.ts";
 import { jobDoneKey, jobValueKey } from "../state/job-rows.ts";
 import { recapsFeature } from "../state/recap-operations.ts";
+import { rangeErasureIn } from "../state/recap-ranges.ts";
 import {
+  coversQueue,
   isRecapOf,
   recapSettingsIn,
   recapSettingsKey,
@@ -18,6 +20,7 @@ import { idInKeys } from "../state/reused-ids.ts";
 import {
   placeIn,
   placeOfSheet,
+  rangeErasurePrefix,
   recapBytes,
   recapHeadIn,
   recapHeadPrefix,
@@ -96,6 +99,18 @@ async function firstPlace(access: QueueAccess, id: string | null): Promise<strin
   return isKnown ? revisionText(done.row.revision) : "";
 }
 
+/** The sheets before this entry are erased, although slices may not have removed them yet. Call it before the sheets are read. */
+async function erasedBefore({ node, queue }: QueueAccess): Promise<number | Failure> {
+  for (let after: string | null = null; ;) {
+    const page = { prefix: rangeErasurePrefix, after, limit: listedSheetsMax, reverse: true };
+    const listed = await node.replica.list({ ...page, ...local });
+    if (!listed.ok) return listed;
+    const newest = listed.rows.map(rangeErasureIn).find(({ range }) => coversQueue(range, queue));
+    if (newest !== undefined || !listed.more) return newest?.revision ?? 0;
+    after = listed.last;
+  }
+}
+
 function matches(query: RecapQuery, recap: Recap): boolean {
   const { isCancelled = recap.isCancelled, sinceMs = 0, untilMs = Infinity } = query;
   const isInTime = recap.endedMs >= sinceMs && recap.endedMs < untilMs;
@@ -110,6 +125,8 @@ export async function findRecaps(
   const [resumed, left] = query.after?.split(".") ?? [];
   const first = resumed ?? (await firstPlace(access, query.id));
   if (typeof first !== "string") return first;
+  const keptFrom = await erasedBefore(access);
+  if (typeof keptFrom !== "number") return keptFrom;
   const found: FoundRecap[] = [];
   let [end, bytes] = [afterSheets(first), 0];
   for (let lists = 0; lists < listsMax; lists++) {
@@ -117,7 +134,8 @@ export async function findRecaps(
     if (!listed.ok) return listed;
     for (const row of listed.rows) {
       const [{ latestMs, recaps }, { revision }] = [sheetIn(row), placeOfSheet(row.key)];
-      if (latestMs < (query.sinceMs ?? 0)) return { ok: true, recaps: found, next: null };
+      if (revision < keptFrom || latestMs < (query.sinceMs ?? 0))
+        return { ok: true, recaps: found, next: null };
       end = placeIn(nameOfSheet(row));
       const unread = end === resumed ? recaps.slice(0, Number(left)) : recaps;
       for (const [at, recap] of [...unread.entries()].toReversed()) {

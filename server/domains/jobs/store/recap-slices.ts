@@ -6,6 +6,7 @@ import { machineNumbers } from "../../../state/commands/command-header.ts";
 import { transactionOf } from "../../../state/commands/transaction.ts";
 import { isActive } from "../../../state/features/known-features.ts";
 import { recapsFeature } from "../state/recap-operations.ts";
+import { firstRangeErasure } from "../state/recap-ranges.ts";
 import { queueWithExcess, sheddableBytes } from "../state/recap-sheets.ts";
 
 const kindOf = (op: "trimRecaps" | "shedRecaps"): Omit<SliceKind, "isDue"> => ({
@@ -16,6 +17,10 @@ const kindOf = (op: "trimRecaps" | "shedRecaps"): Omit<SliceKind, "isDue"> => ({
 });
 
 export const recapSlices: readonly SliceKind[] = [
-  { ...kindOf("trimRecaps"), isDue: (rows) => queueWithExcess(rows) !== undefined, canWait: true },
+  {
+    ...kindOf("trimRecaps"),
+    isDue: (rows) => (firstRangeErasure(rows) ?? queueWithExcess(rows)) !== undefined,
+    canWait: true,
+  },
   { ...kindOf("shedRecaps"), isDue: (rows) => sheddableBytes(rows) > 0, isOnlyForSpace: true },
 ];

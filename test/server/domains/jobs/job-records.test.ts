@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { transactionOf } from "../../../../server/state/commands/transaction.ts";
+import { removedMax } from "../../../../server/domains/jobs/state/recap-sheets.ts";
 import type { JobRecord } from "../../../../server/domains/jobs/store/recap-info.ts";
 import { JobScene, testScene, upgraded, type JobJson } from "./job-scene.ts";
 import { checkRecaps } from "./state/recap-checks.ts";
@@ -187,6 +188,52 @@ testScene("a cancel with `finished` erases one id, and a deletion all records", 
   await scene.ok("PUT", "q/records", { all: true });
   assert.is((await scene.ok("POST", "q/delete"))["more"], false);
   assert.equal(hiddenKeys(scene), []);
+});
+
+/** The queue then has a record, and nothing else. */
+const cancelIn = async (scene: JobScene, queue: string, value = "secret") => {
+  const name = encodeURIComponent(queue);
+  await scene.ok("DELETE", `${name}/${await scene.add(name, value)}`);
+};
+
+testScene("a range erases the records of the queues that it deletes whole", async (scene) => {
+  for (const queue of ["p", "q", "q/eu", "q-", "q0"]) await cancelIn(scene, queue);
+  const afterDeleting = async (query: string): Promise<string> => {
+    await scene.ok("DELETE", `/v1/kv?${query}`);
+    return hiddenKeys(scene)
+      .flatMap((key) => /^\0ended-head\/(.*)/.exec(key)?.[1] ?? [])
+      .sort()
+      .join(" ");
+  };
+  assert.is(await afterDeleting("prefix=q/&queues=keep"), "p q q- q/eu q0");
+  assert.is(await afterDeleting("prefix=q/due/&queues=delete"), "p q q- q/eu q0");
+  assert.is(await afterDeleting("prefix=q/&queues=delete&limit=5"), "p q- q0");
+  assert.is(await afterDeleting("start=q&end=q0/e&queues=delete"), "p q0");
+  // The entry writes the record of this job only after the deletion.
+  await scene.add("q", "secret", { id: "a" });
+  const finish = { op: "finishJob", queue: "q", token: await tokenOf(scene) };
+  const deletion = { op: "deleteRange", prefix: "q/", queues: "delete" };
+  await scene.ok("POST", "/v1/txn", { then: [finish, deletion] });
+  await afterDeleting("prefix=p&queues=delete");
+  assert.equal(await valuesOf(scene), []);
+  await afterDeleting("all=true");
+  assert.equal(hiddenKeys(scene), []);
+});
+
+testScene("many records reject no deletion, show no more, and go in slices", async (scene) => {
+  const { sheets } = removedMax;
+  removedMax.sheets = 2;
+  try {
+    for (const queue of "ppqqqqqrs") await cancelIn(scene, queue);
+    await scene.ok("DELETE", "/v1/kv?all=true");
+    await cancelIn(scene, "q", "later");
+    assert.equal([await valuesOf(scene), await recordsOf(scene, "", "s")], [["later"], []]);
+    for (let nth = 0; nth < 8; nth++)
+      await scene.store.transact(transactionOf([], { op: "trimRecaps" }));
+    assert.equal([await valuesOf(scene), hiddenKeys(scene).length], [["later"], 2]);
+  } finally {
+    removedMax.sheets = sheets;
+  }
 });
 
 testScene("a rerun adds the job once, with its options, and its record stays", async (scene) => {

@@ -24,6 +24,7 @@ import {
   triedState,
   untriedState,
 } from "../../../../../server/domains/jobs/state/job-state.ts";
+import { sheetsOf } from "../../../../../server/domains/jobs/state/sheet-codec.ts";
 import { lineOf } from "../../../../../server/domains/jobs/state/step-pages.ts";
 import type { JobOptions } from "../../../../../server/domains/jobs/store/job-port.ts";
 import * as moves from "./key-moves.ts";
@@ -85,6 +86,23 @@ export class DrawnCommands {
     const others = drawn.filter(({ then }) => then.every(({ op }) => op !== "putJob"));
     const transactions = this.hasMoves ? drawn : this.#random.pick([adds, others]);
     return { op: "batch", transactions, after: null, hasNext: false };
+  }
+
+  /** Changes the settings of the recaps, erases some of them, or runs a slice. `keys` are those of the stored rows. */
+  onRecaps(keys: readonly string[]): Command {
+    const [random, prefix] = [this.#random, sheetsOf(queue)];
+    const sheets = keys.flatMap((key) => (key.startsWith(prefix) ? key.slice(prefix.length) : []));
+    const bytes = random.pick([0, 1_000, 5_000, 5_000, 50_000]);
+    const group = random.pick(["a", "b", "c", ""]) || null;
+    const operations: TransactionOperation[] = [
+      { op: "setRecaps", queue, all: random.below(4) > 0, bytes: null },
+      { op: "setRecaps", queue, all: null, bytes },
+      { op: "eraseRecaps", queue, id: `j${random.below(12)}`, group: null, sheets },
+      { op: "eraseRecaps", queue, id: null, group, sheets },
+      { op: "trimRecaps" },
+      { op: "shedRecaps" },
+    ];
+    return transactionWith([], random.pick(operations));
   }
 
   /** One add for each id of `hasOnlyDebounces`. */

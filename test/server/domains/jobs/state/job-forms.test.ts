@@ -29,7 +29,6 @@ import { inKeyForm } from "./key-form.ts";
 import { checkRecords } from "./record-checks.ts";
 import { DebounceOrder, RecordRules, recordsIn } from "./record-rules.ts";
 import { partMigrationKey } from "../../../../../server/domains/jobs/state/part-migration.ts";
-import { isOfRecaps } from "./recap-checks.ts";
 import { addressOf } from "../../../../../server/state/rows/addressed-rows.ts";
 
 /** Keeps the bytes of each put, as a replica does until its next flush. So the caches of records and orders know them. */
@@ -226,7 +225,7 @@ class Comparison {
         assert.equal(Buffer.from(machine.stored.get(key)?.value ?? []).toString(), text);
       for (const key of [...queues, ...Object.keys(plainKeys)]) clear(`${key.split("/")[0]}/`);
       assert.deepEqual(
-        [...machine.stored.keys()].filter((key) => key !== partMigrationKey && !isOfRecaps(key)),
+        [...machine.stored.keys()].filter((key) => key !== partMigrationKey),
         ["\0job-migration"],
       );
     }

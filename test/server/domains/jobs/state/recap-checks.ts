@@ -2,20 +2,40 @@
 
 import assert from "node:assert/strict";
 import type { Row } from "../../../../../server/state/commands/row.ts";
+import { partKeyOf } from "../../../../../server/domains/jobs/state/part-addresses.ts";
+import {
+  recapSettingsIn,
+  recapSettingsKey,
+  type Recap,
+} from "../../../../../server/domains/jobs/state/recaps.ts";
 import {
   bytesOfSheet,
   placeOfSheet,
+  rangeErasurePrefix,
   recapExcessPrefix,
   recapHeadIn,
   recapHeadPrefix,
   sheetIn,
   sheetPrefix,
+  storedBytes,
+  type SheetPlace,
 } from "../../../../../server/domains/jobs/state/sheet-codec.ts";
 
 export const isOfRecaps = (key: string): boolean =>
-  [sheetPrefix, recapHeadPrefix, recapExcessPrefix].some((prefix) => key.startsWith(prefix));
+  [sheetPrefix, recapHeadPrefix, recapExcessPrefix, rangeErasurePrefix].some((prefix) =>
+    key.startsWith(prefix),
+  );
 
-/** Throws unless the heads follow from the sheets, and each sheet has a deadline. */
+export type StoredRecap = Recap & SheetPlace;
+
+/** The recaps in these rows, by their queues and then the oldest first. */
+export const recapsIn = (rows: Iterable<Row>): StoredRecap[] =>
+  [...rows]
+    .filter(({ key }) => key.startsWith(sheetPrefix))
+    .sort((a, b) => (a.key < b.key ? -1 : 1))
+    .flatMap((row) => sheetIn(row).recaps.map((recap) => ({ ...recap, ...placeOfSheet(row.key) })));
+
+/** Throws unless the heads follow from the sheets, slices are due for each queue above its bound, and each sheet has a deadline. */
 export function checkRecaps(stored: ReadonlyMap<string, Row>): void {
   const [sums, heads] = [new Map<string, number>(), new Map<string, number>()];
   for (const row of stored.values()) {
@@ -24,10 +44,13 @@ export function checkRecaps(stored: ReadonlyMap<string, Row>): void {
       const [queue, { bytes, hasExcess }] = [key.slice(recapHeadPrefix.length), recapHeadIn(row)];
       heads.set(queue, bytes);
       assert.equal(stored.has(recapExcessPrefix + queue), hasExcess);
+      const settings = recapSettingsIn(stored.get(partKeyOf(recapSettingsKey(queue))) ?? null);
+      assert.ok(hasExcess || bytes <= settings.bytes, `${queue} is above its bound`);
     }
     if (!key.startsWith(sheetPrefix)) continue;
     const [{ queue }, { latestMs, recaps }] = [placeOfSheet(key), sheetIn(row)];
     sums.set(queue, (sums.get(queue) ?? 0) + bytesOfSheet(key));
+    assert.equal(bytesOfSheet(key), storedBytes(queue, row.value));
     assert.ok(row.expiresMs !== undefined && recaps.length > 0);
     assert.ok(recaps.every(({ endedMs }) => endedMs <= latestMs));
   }
