@@ -40,6 +40,7 @@ test("the ids, schedules, rate limit and commits of jobs agree with the model un
     states: [
       ...["outage", "kill", "isolate", "silence"].map((fault) => `fault: ${fault}`),
       ...["an add meets a taken id", "an id is used again", "a job is cancelled"],
+      ...["a record of a finished job", "a record of a cancelled job"],
       ...["a failed job is retried", "get finds: failed", "get finds: finished"],
       ...["missed occurrences become one job", "a schedule catches up"],
       ...["a queue reaches its rate limit", "jobs wait during a pause"],
@@ -120,7 +121,7 @@ test("steps commit once, miss no signal, and end with their job", async () => {
     hashOf: null,
     states: [
       ...["kill", "outage", "lose", "isolate"].map((fault) => `fault: ${fault}`),
-      ...["a worker dies in a step", "a stored step returns its result"],
+      ...["a worker dies in a step", "a stored step returns its result", "a record has steps"],
       ...["a parent gets the results of its children", "a job with steps passes on its id"],
     ],
     seedsMin: 2 * stepAims.length,

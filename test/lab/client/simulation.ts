@@ -27,6 +27,7 @@
  * The aims `held-…` check the same for requests that wait at a node for their job.
  * The aims `group-…` check the order and the limits of groups, and the aims `step-…` check steps, signals and children.
  * The aims `job-…` have outages that outlast a call, and handlers that wait for other jobs or kill their process.
+ * After each of these aims, every job that must leave a record has exactly one.
  * The aim `migration` begins with a backlog of jobs that are keys, and then restarts all nodes under a hold to the last release.
  * The slices that migrate the jobs are small, and nodes die between them. One of the aims from `queue-…` to `step-…` runs
  * meanwhile, and the hold ends at a random time.
@@ -59,6 +60,7 @@ import { jobGroups } from "./programs/queues/groups.ts";
 import { jobIds } from "./programs/queues/ids.ts";
 import { jobKillers } from "./programs/queues/killers.ts";
 import { jobHandovers, jobOrder } from "./programs/queues/order.ts";
+import { checkRecapsOfRun } from "./programs/queues/recaps.ts";
 import { jobSchedules } from "./programs/queues/schedules.ts";
 import { jobSteps } from "./programs/queues/steps.ts";
 import { jobTurns } from "./programs/queues/job-turns.ts";
@@ -234,6 +236,7 @@ class ClientSimulation {
     await scene.until(() => running.size === 0 || this.#time.nowMs > endMs);
     const calls = [...scene.openCalls].map(({ name }) => name).join(", ");
     claim(running.size === 0, () => `no end of ${[...running].join(", ")}; open calls: ${calls}`);
+    if (this.#plan.programs.some((name) => name in aimedPrograms)) await checkRecapsOfRun(scene);
     scene.closeClients();
     await scene.sleep(10);
     const { size } = this.#connections.open;
