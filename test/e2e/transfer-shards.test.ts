@@ -50,7 +50,7 @@ scenario("renamed queues keep failed jobs, schedules, limits, ids and results", 
     /^2 .*has another shard key.*nothing was imported/s,
   );
   assert.match(await imported(scope, file, flags), /^0 imported \d+ keys\n$/);
-  await check(kv.keyspace("shop"));
+  await check(kv.keyspace("shop"), { isImport: true });
 });
 
 scenario("with --prefix, the copy of a child reports to the copy of its parent", async (scope) => {

@@ -110,12 +110,13 @@ scenario("a queue keeps all its options, and a second import doubles nothing", a
   using from = connect(`127.0.0.1:${source.port}`, { discover: false });
   using to = connect(`127.0.0.1:${target.port}`, { discover: false });
   const assertJobs = await fillSampleQueue(from);
-  await target.run(`$kv export --endpoints 127.0.0.1:${source.port} > file`);
+  const exported = await target.run(`$kv export --endpoints 127.0.0.1:${source.port} > file`);
+  assert.match(exported.err, /left out: .*records of ended jobs/);
 
   assert.is((await target.run("$kv import file")).err, "");
   assert.ok(source.store.rows.has("\0part/{mail}/due/_used"));
   assert.not(target.store.rows.has("\0part/{mail}/due/_used"));
-  await assertJobs(to);
+  await assertJobs(to, { isImport: true });
 
   await to.jobs("{mail}").schedule("leap", { every: "7d" }, "newer");
   // The children have finished, and are not remembered.

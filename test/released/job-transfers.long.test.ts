@@ -26,7 +26,7 @@ scenario("the export and the import of 2.0.0 carry jobs and streams", async (sco
   const check = await fillSampleQueue(kv);
   const copied = await run(`${old} export '{mail}' > file && ${old} import file --keyspace shop`);
   assert.is(copied.code, 0, copied.err);
-  await check(kv.keyspace("shop"));
+  await check(kv.keyspace("shop"), { isImport: true });
 
   for (let at = 0; at < 20; at++) await kv.keyspace("shop").jobs(`q/${at}`).add("a");
   assert.match((await run(`${old} export q/ --keyspace shop`)).err, "(40 keys)");

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { nameOfSegment } from "../../../cmd/archive/read/format.ts";
+import { fillSampleQueue } from "../../server/domains/jobs/node/shards/sample-queue.ts";
 import {
   fillSampleStreams,
   onStream,
@@ -17,6 +18,7 @@ import { archivedNode, clientOfCluster, contentOf, patienceMs } from "./scene.ts
 scenario("a wrong deletion is undone by a time and by a revision", async (scope) => {
   const { scene, archiver, kv } = await archivedNode(scope);
   const assertStreams = await fillSampleStreams(kv);
+  const assertJobs = await fillSampleQueue(kv);
   const { revision } = await kv.put("a", "1");
   const undone = await onStream(kv, "chats/1", { value: "undone" });
   const beforeMs = await scene.reached((await kv.put("b", "2")).revision);
@@ -26,6 +28,7 @@ scenario("a wrong deletion is undone by a time and by a revision", async (scope)
   const early = await scene.restored(`--revision ${revision}`);
   assert.equal(await contentOf(early.kv), { a: "1" });
   await assertStreams(early.kv, undone);
+  await assertJobs(early.kv);
   await early.cluster.killAll();
   assert.equal(await scene.content(), { b: "2" });
   assert.match(

@@ -37,6 +37,7 @@ def handle(job):
     job.writes.append({"op": "incr", "key": "count/${queue}"})
     if job.id == "wait": input()
     if job.id == "raise": raise ValueError("no paper")
+    if job.id == "raise-once" and job.attempt == 1: raise ValueError("paper jam")
     if job.id == "bad-write": job.writes.append({"op": "print"})
     return [job.attempt, job.value.hex()]
 kv.work("${queue}", handle, ttl=${ttl})`;
@@ -116,6 +117,24 @@ function scenarios(): void {
       assert.is((await kv.get("count/lossy/eu"))?.text(), "1");
     },
   );
+
+  scenario("a job leaves a record with its errors, and a group keeps its limit", async (scope) => {
+    const { cluster, kv } = scene();
+    const jobs = kv.jobs("limited");
+    await jobs.group("acme").limit({ max: 2, per: "1h" });
+    const options = { group: "acme", groupMax: 1, retry: [0], keep: "1h" };
+    for (const id of ["raise-once", "held"]) await jobs.add("a", { id, ...options });
+    python(scope, clientOf(cluster.nodes) + working(jobs.name, 120));
+    await jobs.result("raise-once", { wait: within });
+    const [record] = await jobs.list("finished").toArray();
+    assert.equal([record?.result, record?.errors.length], [[2, "61"], 1]);
+    assert.match(record?.errors[0]?.error ?? "", "paper jam");
+    // Both attempts have counted, so the worker passes the second job of the group.
+    await (await jobs.add("a", { keep: "1h" })).result({ wait: within });
+    assert.is((await jobs.get("held"))?.attempts, 0);
+    await jobs.group("acme").limit(null);
+    assert.equal(await jobs.result("held", { wait: within }), [1, "61"]);
+  });
 
   scenario("a holder whose lease has ended learns that, and cannot write", async (scope) => {
     const { cluster } = scene();

@@ -16,6 +16,7 @@ import { scenario } from "../../e2e/scope.ts";
 import { until } from "../../e2e/wait.ts";
 import { refusalOf } from "./backup-scene.ts";
 import { settleMs } from "./keyspace-nodes.ts";
+import { fillSampleQueue } from "../../server/domains/jobs/node/shards/sample-queue.ts";
 import { fillSteps } from "../../server/domains/jobs/node/shards/sample-steps.ts";
 import { splitScene } from "./split-scene.ts";
 
@@ -75,6 +76,16 @@ scenario("a renamed queue keeps its failed jobs, and overwrites no job", async (
   for (const queue of ["{mail}", "{mail}/failed"])
     assert.is((await kv.keyspace("new").jobs(queue).count()).due, 1);
 });
+
+scenario(
+  "a split keeps the parts and records of queues, and the limits of groups",
+  async (scope) => {
+    const { kv, backUp, split } = await splitScene(scope);
+    const check = await fillSampleQueue(kv);
+    assert.match(await split(await backUp(), { shards: 3 }), /^ok/);
+    await check(kv.keyspace("new"));
+  },
+);
 
 scenario("a split keeps a parent with its children, and the parent resumes", async (scope) => {
   const { kv, backUp, split } = await splitScene(scope);

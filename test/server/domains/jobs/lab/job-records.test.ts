@@ -3,8 +3,12 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { json } from "../../../../../client/client.ts";
+import { labOptions } from "../../../../../lab/process/options.ts";
+import { SimDisk } from "../../../../../lab/world/disk.ts";
+import { defaultLimits } from "../../../../../server/limits.ts";
 import { rejection } from "../../../../lab/relayed-client.ts";
-import { startWorker, story, until } from "./job-scene.ts";
+import { simulate } from "../../../../../lab/simulate.ts";
+import { startWorker, taken, story, until } from "./job-scene.ts";
 
 story(
   "after a crash of all nodes, a finished order shows its whole story, and can run again",
@@ -59,5 +63,36 @@ story(
   },
   3,
 );
+
+test("on a low disk, records give way, and jobs with errors and results go on", async () => {
+  const [limits, space] = [{ ...labOptions.limits }, Reflect.get(SimDisk.prototype, "space")];
+  const { diskFreeBytesMin } = defaultLimits;
+  let freeBytes = 2 ** 39;
+  Object.assign(labOptions.limits, { diskFreeBytesMin });
+  SimDisk.prototype.space = () => ({ freeBytes, totalBytes: 2 ** 40 });
+  try {
+    await simulate({ nodes: 1, seeds: 1 }, async (lab) => {
+      const jobs = lab.kv.jobs("q");
+      const recordCount = async () => (await jobs.list("finished").toArray()).length;
+      for (let id = 0; id < 20; id++)
+        await jobs.add(new Uint8Array(60_000), { id, retry: [0], keep: "1h" });
+      await (await taken(jobs)).finish();
+      assert.is(await recordCount(), 1);
+      freeBytes = 0.9 * diskFreeBytesMin;
+      await lab.sleep(2 * defaultLimits.diskCheckMs);
+      assert.is((await rejection(jobs.add("new"))).code, "no_space");
+      const worker = startWorker(jobs, ({ attempt }) =>
+        attempt === 1 ? Promise.reject(new Error("once more")) : "done",
+      );
+      for (let id = 1; id < 20; id++) assert.is(await jobs.result(id, { wait: "1m" }), "done");
+      await until(lab, async () => (await recordCount()) === 0);
+      await worker.stop();
+      assert.equal(worker.lost, []);
+    });
+  } finally {
+    Object.assign(labOptions.limits, limits);
+    SimDisk.prototype.space = space;
+  }
+});
 
 test.run();

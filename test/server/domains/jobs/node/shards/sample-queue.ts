@@ -1,5 +1,6 @@
 /** A queue that uses every option of jobs, for the tests of backups, exports and standbys. */
 
+import { rejects } from "node:assert";
 import * as assert from "uvu/assert";
 import type { Client } from "../../../../../../client/client.ts";
 import { fillSteps } from "./sample-steps.ts";
@@ -16,11 +17,18 @@ export const takeFrom = async (jobs: ReturnType<typeof queueOf>) =>
 
 export const queueOf = (kv: Client) => kv.jobs(queue);
 
+/** An export lacks the records of ended jobs. */
+type CopyCheck = (copy: Client, how?: { readonly isImport: boolean }) => Promise<void>;
+
 /** Fills the queue. Returns the check of a copy, which changes that copy. */
-export async function fillSampleQueue(source: Client): Promise<(copy: Client) => Promise<void>> {
+export async function fillSampleQueue(source: Client): Promise<CopyCheck> {
   const jobs = queueOf(source);
   await jobs.limit({ max: 50, per: "1h" });
-  await jobs.add("done", { id: "done@example.org", keepResult: "1h" });
+  await jobs.records({ bytes: "1MB" });
+  await jobs.add("cancelled", { id: "cancelled", priority: 3 });
+  await jobs.cancel("cancelled");
+  await jobs.add("done", { id: "done@example.org", keepResult: "1h", retry: [0] });
+  await (await takeFrom(jobs)).giveBack({ error: "busy" });
   await (await takeFrom(jobs)).finish({ result: "sent" });
   await jobs.add("failed", { id: "failed", priority: 7 });
   await (await takeFrom(jobs)).fail("no route");
@@ -35,17 +43,30 @@ export async function fillSampleQueue(source: Client): Promise<(copy: Client) =>
   await limited.concurrency(1);
   await takeFrom(limited);
   const checkGroups = await fillGroups(source);
+  const checkGroupSettings = await fillGroupSettings(source);
   const checkSteps = await fillSteps(source);
   const schedules = await Array.fromAsync(jobs.schedules());
   const dateKeys = await keysOfDates(source);
-  return async (kv) => {
+  const records = await recordsOf(source);
+  assert.equal(
+    records.map(({ id, result, errors }) => [id, result, errors.length]),
+    [
+      ["cancelled", undefined, 0],
+      ["done@example.org", "sent", 1],
+    ],
+  );
+  return async (kv, { isImport } = { isImport: false }) => {
+    assert.equal(await recordsOf(kv), isImport ? [] : records);
+    assert.equal(await Array.fromAsync(kv.list({ prefix: queue }), ({ key }) => key), []);
     await checkGroups(kv);
+    await checkGroupSettings(kv);
     await checkSteps(kv);
     assert.is(await kv.jobs(limitedQueue).take(), undefined);
     await kv.jobs(limitedQueue).concurrency(2);
     assert.is((await takeFrom(kv.jobs(limitedQueue))).text(), "due");
     const copy = queueOf(kv);
-    const { oldestDueMs: _, ...status } = await copy.status();
+    const { oldestDueMs: _, records: kept, ...status } = await copy.status();
+    assert.equal([kept?.bytesMax, kept?.bytes === 0], [1e6, isImport]);
     const limit = { max: 50, perMs: 3_600_000 };
     assert.equal(status, { due: 3, delayed: 1, taken: 0, failed: 1, paused: true, limit });
     assert.equal(await Array.fromAsync(copy.schedules()), schedules);
@@ -63,6 +84,38 @@ export async function fillSampleQueue(source: Client): Promise<(copy: Client) =>
       assert.equal([job.id, job.text()], [id, id]);
       await job.finish();
     }
+  };
+}
+
+/** The result and the lookup by an id depend on the revision of the kept id, which a split changes. */
+async function recordsOf(kv: Client) {
+  const cancelled = await queueOf(kv).list("cancelled").toArray();
+  const finished = await queueOf(kv).list("finished", { id: "done@example.org" }).toArray();
+  return [...cancelled, ...finished];
+}
+
+/** Each group has a limit, one has its own, one is paused, and one was deleted. */
+async function fillGroupSettings(source: Client): Promise<(copy: Client) => Promise<void>> {
+  const original = source.jobs(groupedQueue);
+  await original.groupLimit({ max: 100, per: "1h" });
+  await original.group("slow").limit({ max: 1, per: "1h" });
+  await original.group("paused").pause();
+  await original.group("deleted").delete();
+  return async (kv) => {
+    const jobs = kv.jobs(groupedQueue);
+    assert.equal((await jobs.status()).groupLimit, { max: 100, perMs: 3_600_000 });
+    await rejects(jobs.add("", { group: "deleted" }), /deleted/);
+    for (const group of ["paused", "slow", "slow"]) await jobs.add(group, { group });
+    const finishOnly = async (text: string): Promise<void> => {
+      const job = await takeFrom(jobs);
+      await job.finish();
+      assert.equal([job.text(), await jobs.take()], [text, undefined]);
+    };
+    await finishOnly("slow");
+    await jobs.group("paused").resume();
+    await finishOnly("paused");
+    await jobs.group("slow").limit(null);
+    await finishOnly("slow");
   };
 }
 
