@@ -69,7 +69,9 @@ scenario("a standby follows each shard, and serves them after its promotion", as
     assert.is((await ask(`GET /keyspaces/far/v1/stream/${path}`)).status, status);
   const replaced = chatOf(kv).appending(2).and(chatOf(kv).closing());
   const followed: unknown[] = [];
-  for await (const { messages } of chatOf(standby.node().kv).read({ level: "local" })) {
+  for await (const batch of chatOf(standby.node().kv).read({ level: "local" })) {
+    const { messages, isRestart } = batch;
+    if (messages.length > 0 && followed.length === 0) assert.not(isRestart);
     if (followed.push(...messages) === 1)
       await kv
         .keyspace("far")
