@@ -13,6 +13,7 @@ import { idInKeys } from "../../../../../server/domains/jobs/state/reused-ids.ts
 import type { ClientScene, Program } from "../../scene.ts";
 import { CommittingWorkers } from "./committing-workers.ts";
 import { JobModel, type JobLife } from "./job-model.ts";
+import { checkEndInRecap } from "./recaps.ts";
 
 const queue = "ids";
 /** The keys have a hash of the last one. */
@@ -129,6 +130,7 @@ class JobIds {
     const call = this.#cancels.findLast(({ id, mayCancel }) => id === life.id && mayCancel);
     claim(call !== undefined, () => `${life.text} is lost`);
     call.life = life;
+    checkEndInRecap(this.#scene, queue, life);
   }
 
   async #retry(jobs: Jobs, id: string): Promise<void> {

@@ -3,7 +3,7 @@
  * to the entry after which neither the queue nor the queue of failed jobs has it.
  *
  * - A job is never in both queues, and its rows in the hidden index equal its keys.
- * - A job has one effect, in the entry that ends it. A job that ends without an effect was cancelled. Its record says which.
+ * - A job has one effect, in the entry that ends it. A job that ends without an effect was cancelled.
  */
 
 import { textOf } from "../../../../../client/values/bytes.ts";
@@ -25,7 +25,7 @@ import {
 import { jobStateIn } from "../../../../../server/domains/jobs/state/job-state.ts";
 import { isLeased } from "../../../../../server/domains/jobs/state/taken-jobs.ts";
 import type { ClientScene } from "../../scene.ts";
-import { recapsOfEntry } from "./recaps.ts";
+import { checkEndInRecap } from "./recaps.ts";
 
 export interface JobLife {
   /** The id in the keys. */
@@ -163,14 +163,7 @@ export class JobModel {
 
   #end(life: JobLife): void {
     life.endedAt = this.#index;
-    const recap = recapsOfEntry(this.#scene, this.#index).find(
-      ({ queue, id }) => queue === this.queue && id === life.id,
-    );
-    claim(
-      recap?.isCancelled !== life.isFinished,
-      () => `the record of ${life.text} has the wrong end`,
-    );
-    if (life.isFinished) return;
+    if (life.isFinished) return checkEndInRecap(this.#scene, this.queue, life);
     const { cancelled } = this.#listeners;
     claim(cancelled !== undefined, () => `${life.text} has ended without its effect`);
     cancelled(life);

@@ -32,8 +32,20 @@ interface EndedJob {
   readonly steps: string;
 }
 
-export const recapsOfEntry = ({ history }: ClientScene, index: number): StoredRecap[] =>
+const recapsOfEntry = ({ history }: ClientScene, index: number): StoredRecap[] =>
   recapsIn(history.of(index).flatMap(({ after }) => after ?? []));
+
+/** Call it if the program knows that the job has committed its effect, or was cancelled. */
+export function checkEndInRecap(
+  scene: ClientScene,
+  queue: string,
+  life: { readonly id: string; readonly endedAt: number; readonly isFinished: boolean },
+): void {
+  const recap = recapsOfEntry(scene, life.endedAt).find(
+    (each) => each.queue === queue && each.id === life.id,
+  );
+  claim(recap?.isCancelled !== life.isFinished, () => `the record of ${life.id} has the wrong end`);
+}
 
 /** Without this row, the entry may still have the rules of a hold. */
 const keepsRecaps = ({ history }: ClientScene, index: number): boolean =>
