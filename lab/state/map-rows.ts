@@ -63,7 +63,7 @@ export class MapRows implements MachineRows {
     const { key, value } = row;
     const before = this.#rows.get(key) ?? null;
     if (before !== null) beforeChange?.(key, before);
-    const createRevision = before?.createRevision ?? revision;
+    const createRevision = (before?.createRevision ?? row.createdAt ?? revision) as Index;
     this.#change(key, before, rowOf({ ...row, value: value.slice() }, revision, createRevision));
     return before;
   }

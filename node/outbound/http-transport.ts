@@ -15,8 +15,8 @@ const load = createRequire(import.meta.url);
 const plainModule = () => load("node:http") as typeof http;
 const secureModule = () => load("node:https") as typeof https;
 
-/** Without it, a node takes a list for a page of an export of 1.4.0. */
-export const userAgent = "kv";
+/** Without it, a node takes a list for a page of an export of 1.4.0. The command of 2.0.0 sends `kv`. */
+export const userAgent = "kv/3";
 
 export class HttpTransport {
   /** Created for the first HTTP request. Idle connections of an agent do not keep the process alive. */

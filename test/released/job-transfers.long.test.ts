@@ -31,6 +31,13 @@ scenario("the export and the import of 2.0.0 carry jobs and streams", async (sco
   for (let at = 0; at < 20; at++) await kv.keyspace("shop").jobs(`q/${at}`).add("a");
   assert.match((await run(`${old} export q/ --keyspace shop`)).err, "(40 keys)");
 
+  // The target knows this job only by its kept id.
+  const [source, target] = [kv.jobs("{once}"), kv.keyspace("shop").jobs("{once}")];
+  for (const jobs of [source, target]) await jobs.add("", { id: "7", keepResult: "1h" });
+  await (await target.take())?.finish();
+  await run(`${old} export '{once}/' > file && ${old} import file --keyspace shop`);
+  assert.is(await target.take(), undefined);
+
   await kv.stream("streams/chat").append("hello");
   for (const [from, to, prefix] of [
     ["$kv", old, "a/"],

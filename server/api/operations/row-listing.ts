@@ -44,6 +44,7 @@ export interface ListQuery {
   readonly cursor?: string | undefined;
   readonly limit?: number | undefined;
   readonly revision?: number | undefined;
+  readonly keys?: boolean | undefined;
 }
 
 export type ListCheck = (
@@ -55,7 +56,13 @@ export type ListCheck = (
 export interface DeclaresListCheck {
   /** Rejects a list of keys whose caller would silently miss the hidden rows of the domain. Null accepts the list. */
   readonly refusalOfList?: ListCheck;
+  /** Whether the caller expects addresses among the keys, although it has not asked for them. */
+  readonly listNeedsAddresses?: (query: ListQuery, head: RequestHead) => boolean;
 }
+
+export const addressNeeds = domainTable((domains: readonly DeclaresListCheck[]) =>
+  domains.flatMap(({ listNeedsAddresses }) => listNeedsAddresses ?? []),
+);
 
 export const listChecks = domainTable((domains: readonly DeclaresListCheck[]) =>
   domains.flatMap(({ refusalOfList }) => refusalOfList ?? []),

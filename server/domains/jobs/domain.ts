@@ -7,7 +7,7 @@ import { migrationSlices, partSlices } from "./store/migration-slices.ts";
 import { jobReads } from "./state/job-reads.ts";
 import { pastJobs } from "./store/past-jobs.ts";
 import { jobHints } from "./state/job-hints.ts";
-import { refusalOfEarlierExport } from "./routes/earlier-export.ts";
+import { isOfEarlierImport, refusalOfEarlierExport } from "./routes/earlier-export.ts";
 import { isPageOfSteps, jobRows } from "./rows.ts";
 import { jobOperations, jobRejections } from "./log-operations.ts";
 import { jobKeyGuard, jobTransactionRule } from "./state/transaction-rule.ts";
@@ -27,6 +27,7 @@ export const jobs: Domain = {
   rows: [...jobRows, ...recapRows],
   isReadOften: isPageOfSteps,
   refusalOfList: refusalOfEarlierExport,
+  listNeedsAddresses: isOfEarlierImport,
   needs: jobHints,
   operations: { ...jobOperations, ...operationsById, ...recapOperations },
   rejections: { ...jobRejections, ...rejectionsById },

@@ -19,7 +19,7 @@ import { orphansBytes, orphansIn, orphansPrefix } from "./state/orphans.ts";
 import { fullPageBytes, pageOfKey } from "./state/step-pages.ts";
 import { stepsIndexPrefix } from "./state/step-upkeep.ts";
 import { takenIndexPrefix } from "./state/taken-jobs.ts";
-import { isAddress, namesParts, partKeyOf, partPrefix } from "./state/part-addresses.ts";
+import { isAddress, namesParts, partKeyOf, partPrefix, showsPart } from "./state/part-addresses.ts";
 import { partMigrationKey } from "./state/part-migration.ts";
 
 /** The row follows the state of a job of its queue. */
@@ -97,7 +97,7 @@ export const jobRows: readonly RowKind[] = [
   {
     prefix: partPrefix,
     owner: "name",
-    addresses: { hasKey: isAddress, areShownIn: namesParts },
+    addresses: { hasKey: isAddress, areShownIn: namesParts, isShownIn: showsPart },
     export: { lines: "jobs" },
     split: withAddress,
   },

@@ -28,6 +28,8 @@ export interface SliceKind {
   readonly command: () => Uint8Array;
   /** Whether the features of the configuration allow the command. Default: they do. */
   readonly isAllowed?: (configuration: Configuration | null) => boolean;
+  /** Until then, every replica calls it in each tick. */
+  readonly whileNotAllowed?: (rows: RowReader) => void;
   /** Whether a slice has work. The leader asks in each tick. */
   readonly isDue: (rows: RowReader) => boolean;
   /** The slices go on while space is short. Default: they pause. */
@@ -145,6 +147,9 @@ export class Slices {
 
   #due(): Slice[] {
     const { groupSpace, machine, quota, raft } = this.#options;
+    for (const { isAllowed, whileNotAllowed } of kinds())
+      if (whileNotAllowed && isAllowed?.(machine.applied.configuration) === false)
+        machine.readRows(whileNotAllowed);
     if (raft.role.kind !== "leader" || raft.role.transfer !== null) return [];
     const isShort = (groupSpace.shortage ?? quota.shortage) !== null;
     return kinds().filter(

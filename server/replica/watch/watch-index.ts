@@ -5,7 +5,7 @@
 
 import { isHidden } from "../../state/rows/hidden-rows.ts";
 import { compareKeys, prefixRange, type KeyRange } from "../../state/commands/key-range.ts";
-import { placesOfKey, prefixesShownIn } from "../../state/rows/addressed-rows.ts";
+import { isShownIn, placesOfKey, prefixesShownIn } from "../../state/rows/addressed-rows.ts";
 
 /** The keys that a watcher follows. An empty prefix stands for all keys except hidden ones. */
 export type Watched =
@@ -13,11 +13,11 @@ export type Watched =
   | { readonly kind: "keys"; readonly keys: ReadonlySet<string> }
   | { readonly kind: "prefix"; readonly prefix: string }
   /** No prefix is empty or begins with another one. */
-  | { readonly kind: "prefixes"; readonly prefixes: readonly string[] }
+  | { readonly kind: "prefixes"; readonly prefixes: readonly string[]; readonly asked?: KeyRange }
   | { readonly kind: "range"; readonly range: KeyRange }
-  | { readonly kind: "ranges"; readonly ranges: readonly KeyRange[] };
+  | { readonly kind: "ranges"; readonly ranges: readonly KeyRange[]; readonly asked: KeyRange };
 
-/** Adds the hidden rows that stand for watched keys (`server/state/rows/addressed-rows.ts`). */
+/** Adds the hidden rows that stand for watched keys (`server/state/rows/addressed-rows.ts`). `asked` is the range without them. */
 export function withAddressedRows(watched: Watched): Watched {
   if (watched.kind === "key") {
     const keys = placesOfKey(watched.key);
@@ -25,13 +25,17 @@ export function withAddressedRows(watched: Watched): Watched {
   }
   if (watched.kind !== "prefix" && watched.kind !== "range") return watched;
   const [{ start, end }] = rangesOf(watched) as [KeyRange];
-  const prefixes = ["", ...prefixesShownIn({ start, end })];
+  const asked = { start, end };
+  const prefixes = ["", ...prefixesShownIn(asked)];
   if (prefixes.length === 1) return watched;
   if (watched.kind === "prefix")
-    return { kind: "prefixes", prefixes: prefixes.map((prefix) => prefix + watched.prefix) };
+    return { kind: "prefixes", prefixes: prefixes.map((prefix) => prefix + watched.prefix), asked };
   const ranges = prefixes.map((prefix) => ({ start: prefix + start, end: prefix + end }));
-  return { kind: "ranges", ranges };
+  return { kind: "ranges", ranges, asked };
 }
+
+const isAskedFor = (watched: Watched, key: string): boolean =>
+  !("asked" in watched) || isShownIn(watched.asked, key);
 
 export function isWatched(watched: Watched, key: string): boolean {
   switch (watched.kind) {
@@ -42,11 +46,11 @@ export function isWatched(watched: Watched, key: string): boolean {
     case "prefix":
       return key.startsWith(watched.prefix) && (watched.prefix !== "" || !isHidden(key));
     case "prefixes":
-      return watched.prefixes.some((prefix) => key.startsWith(prefix));
+      return watched.prefixes.some((prefix) => key.startsWith(prefix)) && isAskedFor(watched, key);
     case "range":
       return isInRange(watched.range, key);
     case "ranges":
-      return watched.ranges.some((range) => isInRange(range, key));
+      return watched.ranges.some((range) => isInRange(range, key)) && isAskedFor(watched, key);
   }
 }
 
@@ -112,7 +116,9 @@ export class WatchIndex<W extends { readonly watched: Watched }> {
     this.#byKey.get(key)?.forEach(found);
     for (const length of this.#lengths.keys()) {
       if (length === 0 && isHidden(key)) continue;
-      if (length <= key.length) this.#byPrefix.get(key.slice(0, length))?.forEach(found);
+      const watchers = length <= key.length ? this.#byPrefix.get(key.slice(0, length)) : undefined;
+      if (!isHidden(key)) watchers?.forEach(found);
+      else for (const each of watchers ?? []) if (isAskedFor(each.watched, key)) found(each);
     }
     for (const watcher of this.#ranges) if (isWatched(watcher.watched, key)) found(watcher);
   }

@@ -26,6 +26,12 @@ export function placesOfKey(key: string): string[] {
 export const prefixesShownIn = (range: KeyRange): string[] =>
   kinds().flatMap(({ prefix, areShownIn }) => (areShownIn(range) ? prefix : []));
 
+/** Whether a range that shows addresses of its kind shows this row. True for other keys. */
+export const isShownIn = (range: KeyRange, key: string): boolean =>
+  kinds().every(
+    (kind) => !key.startsWith(kind.prefix) || kind.isShownIn(range, key.slice(kind.prefix.length)),
+  );
+
 /** Other keys are returned unchanged. */
 export function addressOf(key: string): string {
   const kind = isHidden(key) ? kinds().find(({ prefix }) => key.startsWith(prefix)) : undefined;

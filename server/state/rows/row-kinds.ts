@@ -51,6 +51,8 @@ export interface AddressRules {
   readonly hasKey: (key: string) => boolean;
   /** Whether a watch of the range follows the rows. The view of the domain must agree. */
   readonly areShownIn: (range: KeyRange) => boolean;
+  /** Whether such a range shows this one of its addresses. */
+  readonly isShownIn: (range: KeyRange, address: string) => boolean;
 }
 
 /** These rules decide what a log entry does, so a change needs a feature. */

@@ -26,6 +26,13 @@ const mayBeEarlierExport = (query: ListQuery, { headers }: RequestHead): boolean
   !headers.has("user-agent") &&
   Object.entries(query).every(([name, value]) => value === undefined || ofExport.has(name));
 
+/** `kv import` of 2.0.0 looks for kept ids with this list. Without them, it would add finished jobs again. */
+export const isOfEarlierImport = (query: ListQuery, { headers }: RequestHead): boolean =>
+  query.keys === true &&
+  query.limit === pageRows &&
+  query.prefix?.endsWith("/job/") === true &&
+  headers.get("user-agent") === "kv";
+
 /** Null if the page leaves out nothing. */
 async function incompleteExport(
   store: Pick<Store, "list">,

@@ -29,8 +29,7 @@ import { reply } from "../../../store/format/reply-forms.ts";
 import type { ListRowsOptions } from "../../../store/options.ts";
 import { ofQueue } from "../store/fields.ts";
 import { pageOfKey } from "../state/step-pages.ts";
-import { isAddress, partPrefix, partRangeOf } from "../state/part-addresses.ts";
-import { partMigrationKey } from "../state/part-migration.ts";
+import { isPart, jobOfAddress, partAt, partPrefix, partRangeOf } from "../state/part-addresses.ts";
 import { addressOf } from "../../../state/rows/addressed-rows.ts";
 import { afterKey } from "../../../state/commands/key-range.ts";
 import { local } from "../store/queue-lanes.ts";
@@ -39,23 +38,16 @@ import { eraseRecaps } from "../store/recap-erasure.ts";
 interface Part {
   readonly prefix: string;
   readonly listing?: Pick<ListRowsOptions, "keysOnly" | "withAddresses" | "reverse">;
-  /** The keys to delete for a listed row. A program may have put other keys there. `isJob` says whether a job has a key as its value or its page. */
-  readonly keysOf: (row: Row, isJob: (key: string) => boolean) => string[];
+  /** The keys to delete for a listed row. A program may have put other keys there. Default: `keysOfJobs`. */
+  readonly keysOf?: (row: Row) => string[];
 }
 
 /** A job may move, but the key of its value does not. So values come first, and the pause and the limits hold until the jobs are gone. */
 const partsOf = (name: string): Part[] =>
   [name, failedQueue(name)].flatMap((queue): Part[] => {
     const [values, receipts] = [jobValueKey(queue, ""), receiptPrefix(queue)];
-    const isLeftByJob = (key: string): boolean =>
-      /^[\w-]{1,64}\.(?:done|result|parent|steps\d{3})$/.test(key.slice(values.length));
     return [
-      {
-        prefix: values,
-        listing: { keysOnly: true, withAddresses: true },
-        // The pages of a job go with that job.
-        keysOf: ({ key }, isJob) => (isJob(key) !== isLeftByJob(key) ? [key] : []),
-      },
+      { prefix: values, listing: { keysOnly: true, withAddresses: true } },
       // The end of a job with progress may add a row to the next part (`../state/left-progress.ts`).
       {
         prefix: progressPrefix(queue),
@@ -65,11 +57,12 @@ const partsOf = (name: string): Part[] =>
         prefix: duePrefix(queue),
         // A group releases its next job into the lane that sorts first, so that lane must be deleted last.
         listing: { reverse: true },
-        keysOf({ key, value }) {
+        keysOf(row) {
+          const { key, value } = row;
           const job = jobOfKey(key);
           if (job?.queue === queue)
             return isJobState(value) ? [key, jobValueKey(queue, job.id)] : [];
-          return queueOfGateRow(key) === queue ? [key] : [];
+          return queueOfGateRow(key) === queue && isPart({ get: () => null }, row) ? [key] : [];
         },
       },
       {
@@ -104,24 +97,45 @@ async function tokensByValueKey(
   );
 }
 
-/** The keys among these rows that only look like parts. Before the end of `part-migration.ts`, their place does not tell. */
-async function keysOfUsers(
+/** The parts among these addresses, which are in order. Until the end of `part-migration.ts`, a part may be a key. */
+async function partsAmong(
   replica: JobReplica,
-  rows: readonly Row[],
+  addresses: readonly string[],
 ): Promise<Set<string> | Failure> {
-  const addresses = rows.filter(({ key }) => isAddress(key));
   const [first, last] = [addresses[0], addresses.at(-1)];
   if (first === undefined || last === undefined) return new Set();
-  const position = await replica.get(partMigrationKey, local);
-  if (!position.ok) return position;
-  if (position.row?.value.length !== 0) return new Set();
-  const hidden = partRangeOf({ start: first.key, end: afterKey(last.key) });
+  const hidden = partRangeOf({ start: first, end: afterKey(last) });
   const asked = { prefix: partPrefix, ...hidden, keysOnly: true, limit: 2 * operationsMax };
-  const parts = await replica.list({ ...asked, ...local });
-  if (!parts.ok) return parts;
-  const keys = new Set(addresses.map(({ key }) => key));
-  for (const { key } of parts.rows) keys.delete(addressOf(key));
-  return keys;
+  const listed = await replica.list({ ...asked, ...local });
+  if (!listed.ok) return listed;
+  const parts = new Set(listed.rows.map(({ key }) => addressOf(key)));
+  // One job at a time, because values may be large.
+  for (const key of addresses.filter((each) => !parts.has(each))) {
+    const stem = key.slice(0, key.lastIndexOf("."));
+    const keys = key.endsWith(".result") ? [key, `${stem}.done`, `${stem}.parent`] : [key];
+    const rows = await localRows(replica, keys);
+    if ("ok" in rows) return rows;
+    if (partAt({ get: (each) => rows[keys.indexOf(each)] ?? null }, key) !== null) parts.add(key);
+  }
+  return parts;
+}
+
+/** The keys to delete for a page of `QUEUE/job/`. It may add one: a result that is still a key is no part without the rows before it. */
+async function keysOfJobs(
+  replica: JobReplica,
+  { prefix, rows }: { readonly prefix: string; readonly rows: readonly Row[] },
+  ofJobs: ReadonlyMap<string, string>,
+): Promise<string[] | Failure> {
+  const keys = new Set(rows.map(({ key }) => key));
+  const end = rows.findLast(({ key }) => /\.(?:done|parent)$/.test(key))?.key;
+  if (end !== undefined) keys.add(end.replace(/\w+$/, "result"));
+  const isLeft = (key: string): boolean => `${jobOfAddress(key)?.queue}/job/` === prefix;
+  const parts = await partsAmong(replica, [...keys].filter(isLeft).sort());
+  if ("ok" in parts) return parts;
+  // The pages of a job go with that job.
+  return [...keys].filter((key) =>
+    isLeft(key) ? parts.has(key) && !ofJobs.has(key) : ofJobs.has(key),
+  );
 }
 
 /** Maximum number of entries with which one request erases recaps. */
@@ -164,8 +178,9 @@ export const deleteQueue = operation({
     let [next, listedAt]: [string | undefined, number] = [undefined, 0];
     for (const { prefix, listing, keysOf } of parts.slice(first)) {
       // A state needs two operations, and only its value tells that it is one.
-      const limit = Math.floor((operationsMax - keys.length) / (listing?.keysOnly ? 1 : 2));
-      if (limit === 0) next ??= prefix;
+      const room = operationsMax - keys.length;
+      const limit = keysOf === undefined ? room - 1 : Math.floor(room / 2);
+      if (limit <= 0) next ??= prefix;
       if (next !== undefined) break;
       const place = { prefix, after: after !== prefix && after?.startsWith(prefix) ? after : null };
       const page = await store.list({ ...place, ...listing, earlyEnd: "anywhere", limit });
@@ -173,10 +188,11 @@ export const deleteQueue = operation({
       const values = await tokensByValueKey(node.replica, prefix, page.rows);
       if ("ok" in values) return notApplied(values);
       for (const [key, token] of values) if (token.startsWith(scheduleLane)) ofSchedules.add(key);
-      const own = listing?.withAddresses ? await keysOfUsers(node.replica, page.rows) : new Set();
+      const own = keysOf
+        ? page.rows.flatMap(keysOf)
+        : await keysOfJobs(node.replica, { prefix, rows: page.rows }, values);
       if ("ok" in own) return notApplied(own);
-      const ofQueues = page.rows.filter(({ key }) => !own.has(key));
-      keys.push(...ofQueues.flatMap((row) => keysOf(row, (key) => values.has(key))));
+      keys.push(...own);
       [next, listedAt] = [page.more ? (page.last ?? undefined) : undefined, page.revision];
     }
     const then = [...new Set(keys)].map((key) => ({ op: "delete", key }) as const);

@@ -3,6 +3,7 @@
 import { must } from "../../../base/assert.ts";
 import { dueKey, jobValueKey } from "./job-rows.ts";
 import type { KeyRange } from "../../../state/commands/key-range.ts";
+import { isAddress } from "./part-addresses.ts";
 import type { Row } from "../../../state/commands/row.ts";
 import type { TokenRange } from "./job-order.ts";
 import { isRefill, recordKeyOf, refilledJob, type Job, type QueuedJob } from "./job-record.ts";
@@ -87,6 +88,10 @@ export class JobOverlay implements Jobs {
 
   mayHaveSettings(): boolean {
     return true;
+  }
+
+  lacksKeysOfUsers(queue: string): boolean {
+    return this.#base.lacksKeysOfUsers?.(queue) === true && !this.#rows.keys().some(isAddress);
   }
 
   isOfClosedGroup(queue: string, state: Uint8Array): boolean {

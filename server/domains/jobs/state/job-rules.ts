@@ -14,6 +14,7 @@ import { jobOfOtherForm } from "./reused-ids.ts";
 import type { EntryLayer, OpenLayer } from "../../../state/keys/execute.ts";
 import type { Command } from "../../../state/commands/command.ts";
 import { mayCollide } from "./key-collisions.ts";
+import { EmptyFolders } from "./empty-folders.ts";
 import { QueueParts } from "./queue-parts.ts";
 import type { JobOperation } from "./job-operations.ts";
 
@@ -43,7 +44,8 @@ export interface RecordRules {
 }
 
 export const jobRulesOfRecords = (rules: RecordRules): JobRules => ({
-  layerOf: (rows, entry) => new JobKeys(rules.hasParts ? new QueueParts(rows) : rows, entry, rules),
+  layerOf: (rows, entry) =>
+    new JobKeys(rules.hasParts ? new QueueParts(rows, new EmptyFolders(rows)) : rows, entry, rules),
   run: (scope, operation) => runJobOperation(scope, operation, rules),
   hasToken: (rows, queue, token) => jobWithToken(rows, queue, token) !== null,
   finishesFirst: true,

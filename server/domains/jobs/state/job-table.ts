@@ -49,6 +49,8 @@ import { noteLeftProgress } from "./left-progress.ts";
 import { stemStart } from "./reused-ids.ts";
 import { StoredJobs } from "./stored-jobs.ts";
 import type { Jobs } from "./job-access.ts";
+import type { EmptyFolders } from "./empty-folders.ts";
+import { partKeyOf } from "./part-addresses.ts";
 import { migrateParts } from "./part-migration.ts";
 import { QueueParts } from "./queue-parts.ts";
 import { writeSheets } from "./recap-sheets.ts";
@@ -170,6 +172,21 @@ export class JobTable extends StoredJobs implements Jobs {
 
   releaseJobGroups(): readonly string[] {
     return this.#jobGroups.release();
+  }
+
+  override mayHaveSettings(queue: string): boolean {
+    const [empty, prefix] = [this.#emptyFolders, dueKey(queue, "_")];
+    if (empty === undefined) return super.mayHaveSettings(queue);
+    return !empty.has(partKeyOf(prefix)) || !empty.has(prefix);
+  }
+
+  lacksKeysOfUsers(queue: string): boolean {
+    return this.#emptyFolders?.has(jobValueKey(queue, "")) === true;
+  }
+
+  get #emptyFolders(): EmptyFolders | undefined {
+    const { rows } = this.#options;
+    return rows instanceof QueueParts ? rows.empty : undefined;
   }
 
   recapSettings(queue: string): RecapSettings {

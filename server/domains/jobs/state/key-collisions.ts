@@ -57,6 +57,7 @@ export function keyInTheWayOf(
 ): string | null {
   const jobs = jobsIn(rows);
   if (!isTaken) {
+    if (jobs.lacksKeysOfUsers?.(queue) === true) return null;
     const needed = [
       pageKey(queue, id, 0),
       ...(state.keepResultMs ? [jobResultKey(queue, id)] : []),

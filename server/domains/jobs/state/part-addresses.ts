@@ -89,12 +89,14 @@ export function jobOfAddress(key: string): KeyOfJob | null {
 export function queueOfAddress(address: string): string {
   const found = ofJobForm.exec(address) ?? settingForm.exec(address);
   if (found !== null) return address.slice(0, found.index + 1);
-  const folder = address.includes(progressFolder, 1) ? progressFolder : receiptFolder;
-  return address.slice(0, address.lastIndexOf(folder));
+  const end = Math.max(address.lastIndexOf(progressFolder), address.lastIndexOf(receiptFolder));
+  return address.slice(0, end);
 }
 
-/** `rows` must show parts at their addresses. */
-export function isPart(rows: RowReader, row: NewRow): boolean {
+/** It must show parts at their addresses. */
+type RowGetter = Pick<RowReader, "get">;
+
+export function isPart(rows: RowGetter, row: NewRow): boolean {
   const { key, value, contentType, expiresMs, lease } = row;
   if (lease !== undefined || !isAddress(key)) return false;
   if (contentType === progressType && key.includes(progressFolder, 1)) return true;
@@ -110,31 +112,45 @@ export function isPart(rows: RowReader, row: NewRow): boolean {
   return line !== undefined && recordIn(line) !== null;
 }
 
-function isResult(rows: RowReader, { key, expiresMs }: NewRow): boolean {
+function isResult(rows: RowGetter, { key, expiresMs }: NewRow): boolean {
   const beside = (suffix: string) => partAt(rows, key.slice(0, -"result".length) + suffix);
   const done = expiresMs === undefined ? null : beside("done");
   return Boolean(done && jobStateIn(done.value).keepResultMs) || beside("parent") !== null;
 }
 
 /** Null if the address has nothing, or a key of a user. */
-export function partAt(rows: RowReader, address: string): NewRow | null {
+export function partAt(rows: RowGetter, address: string): NewRow | null {
   const row = rows.get(address);
   return row !== null && isPart(rows, row) ? row : null;
 }
 
-const folderForm =
-  /.\/(?:progress\/.*|(?:due\/|imported\/|job\/(?:[\w-]{1,64}\.|u[\w-]{25}-))[^/]*)$/s;
+const folders = String.raw`\/(?:progress\/.*|(?:due\/|imported\/|job\/(?:[\w-]{1,64}\.|u[\w-]{25}-))[^/]*)$`;
+const [folderForm, ownFolderForm] = [
+  new RegExp(`.${folders}`, "s"),
+  new RegExp(`^${folders}`, "s"),
+];
 
-/**
- * Whether the range shows parts: it is one address, or lies within `QUEUE/due/`, `QUEUE/progress/`, `QUEUE/imported/` or the rows
- * of one job. `QUEUE/` and `QUEUE/job/` show none.
- */
-export function namesParts({ start, end }: KeyRange): boolean {
-  if (isHidden(start)) return false;
+/** The text that all keys of the range begin with. */
+function commonPrefixOf({ start, end }: KeyRange): string {
   let length = 0;
   while (length < start.length && start[length] === end[length]) length++;
   // The end of a prefix differs from it in the last character.
   if (end.length === length + 1 && end.charCodeAt(length) === start.charCodeAt(length) + 1)
     length++;
-  return folderForm.test(start.slice(0, length)) || (end === afterKey(start) && isAddress(start));
+  return start.slice(0, length);
 }
+
+/**
+ * Whether the range may show parts: it is one address, or lies within `QUEUE/due/`, `QUEUE/progress/`, `QUEUE/imported/` or the rows
+ * of one job. `QUEUE/` and `QUEUE/job/` show none.
+ */
+export function namesParts(range: KeyRange): boolean {
+  const { start, end } = range;
+  if (isHidden(start)) return false;
+  return folderForm.test(commonPrefixOf(range)) || (end === afterKey(start) && isAddress(start));
+}
+
+/** Whether such a range shows this part. `app/progress/` shows nothing of the queue `app/progress/mail`. */
+export const showsPart = (range: KeyRange, address: string): boolean =>
+  range.end === afterKey(range.start) ||
+  ownFolderForm.test(commonPrefixOf(range).slice(queueOfAddress(address).length));

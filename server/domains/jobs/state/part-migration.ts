@@ -4,12 +4,13 @@
  * It works like `job-migration.ts`: the operation `migrateParts` is a slice, and the row `partMigrationKey` has the next key to read.
  * That row is empty at the end. The first entry that changes a job writes it, so a new cluster needs no slice.
  *
- * A moved part keeps its content and its deadline, and gets the revision of the slice.
+ * A moved part keeps its content, its deadline and its create revision, which tells when its job has ended. Its revision is that of
+ * the slice, because the history needs a change there.
  */
 
 import type { Index } from "../../../raft/entry.ts";
 import { afterEveryKey, firstKey } from "../../../state/commands/key-range.ts";
-import type { RowReader, Rows } from "../../../state/rows/rows.ts";
+import { firstKeysIn, type RowReader, type Rows } from "../../../state/rows/rows.ts";
 import { isSliceDue, migrationKey, migrationRow, sliceLimits } from "./job-migration.ts";
 import { isAddress } from "./part-addresses.ts";
 import type { QueueParts } from "./queue-parts.ts";
@@ -19,9 +20,24 @@ export const partMigrationKey = "\0part-migration";
 export const isMovingParts = (rows: RowReader): boolean =>
   rows.get(partMigrationKey)?.value.length !== 0;
 
-/** A store that has never had a job needs no slice. */
+/** No row tells an upgraded store from a new one, so each replica notes whether it has seen keys before the feature. */
+class Upgrade {
+  hadKeys = false;
+}
+
+export function noteStateWithoutParts(rows: RowReader): void {
+  const upgrade = rows.memos?.of(Upgrade);
+  if (upgrade?.hadKeys === false)
+    upgrade.hadKeys = firstKeysIn(rows, { start: firstKey, end: afterEveryKey }, 1).length > 0;
+}
+
+/** A new store needs no slice before its first job. An upgraded store may have settings although it has never had a job. */
 export const isPartSliceDue = (rows: RowReader): boolean =>
-  isMovingParts(rows) && (rows.revisions(migrationKey) !== null || isSliceDue(rows));
+  isMovingParts(rows) &&
+  (rows.memos?.of(Upgrade).hadKeys === true ||
+    rows.revisions(partMigrationKey) !== null ||
+    rows.revisions(migrationKey) !== null ||
+    isSliceDue(rows));
 
 export interface PartSlice {
   /** The rows for the position of the migration. */

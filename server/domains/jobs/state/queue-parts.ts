@@ -7,6 +7,7 @@
  *   command ─► JobKeys ─► QueueParts ─► indexes ─► watchers ─► rows
  *
  *   - A read of an address tries both places, because a key of a user may have that name, and `part-migration.ts` takes time.
+ *     An entry skips a place if it has found the whole folder empty there.
  *   - A put chooses the place by the content, and removes the row in the other place. So an address has at most one row.
  *   - A scan shows parts only if its range names them, or with `withAddresses`.
  */
@@ -28,24 +29,43 @@ import {
   type ScanOptions,
   type ValueChecks,
 } from "../../../state/rows/rows.ts";
-import { isAddress, isPart, namesParts, partKeyOf, partRangeOf } from "./part-addresses.ts";
+import type { EmptyFolders } from "./empty-folders.ts";
+import {
+  isAddress,
+  isPart,
+  namesParts,
+  partKeyOf,
+  partRangeOf,
+  showsPart,
+} from "./part-addresses.ts";
 
 /** Shows parts at their addresses. */
 export class PartReader implements RowReader {
   readonly #rows: RowReader;
+  readonly #empty: EmptyFolders | undefined;
 
-  constructor(rows: RowReader) {
+  constructor(rows: RowReader, empty?: EmptyFolders) {
     this.#rows = rows;
+    this.#empty = empty;
+  }
+
+  mayHave(place: string): boolean {
+    return this.#empty?.lacks(place) !== true;
   }
 
   revisions(key: string): RowRevisions | null {
-    const part = isAddress(key) ? this.#rows.revisions(partKeyOf(key)) : null;
-    return part ?? this.#rows.revisions(key);
+    if (!isAddress(key)) return this.#rows.revisions(key);
+    const hiddenKey = partKeyOf(key);
+    const part = this.mayHave(hiddenKey) ? this.#rows.revisions(hiddenKey) : null;
+    return part ?? (this.mayHave(key) ? this.#rows.revisions(key) : null);
   }
 
   get(key: string): Row | null {
-    const part = isAddress(key) ? this.#rows.get(partKeyOf(key)) : null;
-    return part === null ? this.#rows.get(key) : { ...part, key };
+    if (!isAddress(key)) return this.#rows.get(key);
+    const hiddenKey = partKeyOf(key);
+    const part = this.mayHave(hiddenKey) ? this.#rows.get(hiddenKey) : null;
+    if (part !== null) return { ...part, key };
+    return this.mayHave(key) ? this.#rows.get(key) : null;
   }
 
   scan(range: KeyRange, options: ScanOptions): Iterable<Row> {
@@ -60,9 +80,13 @@ export class PartReader implements RowReader {
   *#withParts(range: KeyRange, options: ScanOptions): Generator<Row> {
     const { effort, reverse } = options;
     const own = effortBeside(effort);
-    const parts = Iterator.from(this.#rows.scan(partRangeOf(range), { ...options, effort: own }))
-      .map(atAddress)
-      .map((row): RowChange => [row.key, row]);
+    const isShown = (key: string): boolean =>
+      options.withAddresses === true || showsPart(range, key);
+    const parts = shownOf(
+      this.#rows.scan(partRangeOf(range), { ...options, effort: own }),
+      own,
+      isShown,
+    );
     const isAfterStop = (key: string): boolean =>
       own.endedAt !== null && (reverse ? -1 : 1) * compareKeys(key, addressOf(own.endedAt)) > 0;
     for (const row of mergeRows(this.#rows.scan(range, options), parts, options)) {
@@ -72,6 +96,19 @@ export class PartReader implements RowReader {
     if (effort === undefined || own.endedAt === null) return;
     if (effort.endedAt === null || isAfterStop(effort.endedAt))
       effort.endedAt = addressOf(own.endedAt);
+  }
+}
+
+/** A part that is not shown costs as much effort as a deleted row. */
+function* shownOf(
+  parts: Iterable<Row>,
+  effort: ScanEffort,
+  isShown: (address: string) => boolean,
+): Generator<RowChange> {
+  for (const part of parts) {
+    const row = atAddress(part);
+    if (isShown(row.key)) yield [row.key, row];
+    else if (!effort.skip(part.key)) return;
   }
 }
 
@@ -91,11 +128,13 @@ function effortBeside(effort: ScanEffort | undefined): ScanEffort {
 export class QueueParts extends RowsLayer {
   readonly #rows: Rows;
   readonly #reader: PartReader;
+  readonly empty: EmptyFolders | undefined;
 
-  constructor(rows: Rows) {
+  constructor(rows: Rows, empty?: EmptyFolders) {
     super(rows);
     this.#rows = rows;
-    this.#reader = new PartReader(rows);
+    this.empty = empty;
+    this.#reader = new PartReader(rows, empty);
   }
 
   get rehearsal(): RowReader["rehearsal"] {
@@ -120,11 +159,14 @@ export class QueueParts extends RowsLayer {
     if (!isAddress(key)) return super.put(row, revision);
     const hiddenKey = partKeyOf(key);
     if (!isPart(this, row)) {
-      const part = super.remove(hiddenKey);
+      const part = this.#removeAt(hiddenKey);
+      this.empty?.afterPut(key);
       return super.put(row, revision) ?? part;
     }
-    const before = super.revisions(hiddenKey) ?? super.remove(key);
-    super.put({ ...row, key: hiddenKey }, revision);
+    const moved = this.#removeAt(key);
+    const createdAt = moved?.createRevision;
+    const before = super.put({ ...row, key: hiddenKey, createdAt }, revision) ?? moved;
+    this.empty?.afterPut(hiddenKey);
     // An import may store a result before the row that makes it a part.
     if (key.endsWith(".done") || key.endsWith(".parent"))
       this.hide(`${key.slice(0, key.lastIndexOf("."))}.result`, revision);
@@ -133,13 +175,18 @@ export class QueueParts extends RowsLayer {
 
   /** Moves a key to its hidden place if it is a part. Returns the bytes that it has read. */
   hide(key: string, revision: Index): number {
-    const row = super.get(key);
+    const row = this.#reader.mayHave(key) ? super.get(key) : null;
     if (row !== null && isPart(this, row)) this.put(row, revision);
     return row?.value.length ?? 0;
   }
 
   override remove(key: string, why?: "delete" | "expire"): RowRevisions | null {
-    return (isAddress(key) ? super.remove(partKeyOf(key), why) : null) ?? super.remove(key, why);
+    if (!isAddress(key)) return super.remove(key, why);
+    return this.#removeAt(partKeyOf(key), why) ?? this.#removeAt(key, why);
+  }
+
+  #removeAt(place: string, why?: "delete" | "expire"): RowRevisions | null {
+    return this.#reader.mayHave(place) ? super.remove(place, why) : null;
   }
 
   override touch(key: string, expiresMs: number | undefined): void {

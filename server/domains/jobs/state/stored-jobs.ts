@@ -40,6 +40,8 @@ export interface JobReader {
   valueOf(job: Job): Uint8Array;
   /** False if the queue has neither a pause nor a limit. */
   mayHaveSettings(queue: string): boolean;
+  /** True only if no key of a user has an address below `QUEUE/job/`. Only the jobs of an entry know that. */
+  lacksKeysOfUsers?(queue: string): boolean;
   /** Whether a new job with this state is of a deleted group. Only the jobs of an entry know that. */
   isOfClosedGroup?(queue: string, state: Uint8Array): boolean;
   /**

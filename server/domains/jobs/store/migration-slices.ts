@@ -6,7 +6,7 @@ import { machineNumbers } from "../../../state/commands/command-header.ts";
 import { transactionOf } from "../../../state/commands/transaction.ts";
 import { hasBaseline, isActive } from "../../../state/features/known-features.ts";
 import { isSliceDue } from "../state/job-migration.ts";
-import { isPartSliceDue } from "../state/part-migration.ts";
+import { isPartSliceDue, noteStateWithoutParts } from "../state/part-migration.ts";
 
 export const migrationSlices: SliceKind = {
   machineNumber: machineNumbers.keys,
@@ -27,6 +27,7 @@ export const partSlices: SliceKind = {
   machineNumber: machineNumbers.keys,
   command: () => encodeCommand(transactionOf([], { op: "migrateParts" })),
   isAllowed: (configuration) => isActive(configuration, "queue-parts"),
+  whileNotAllowed: noteStateWithoutParts,
   isDue: isPartSliceDue,
   lines: {
     begun: "searching the keys once for steps, results and settings of queues, to move them",

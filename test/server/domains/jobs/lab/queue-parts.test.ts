@@ -7,6 +7,7 @@ import { json } from "../../../../../client/values/json.ts";
 import { KvError } from "../../../../../client/values/error.ts";
 import { progressType } from "../../../../../client/wire/job-progress.ts";
 import { simulate, type Lab } from "../../../../../lab/simulate.ts";
+import { receiptType } from "../../../../../server/domains/jobs/state/job-rows.ts";
 import { startWorker, until } from "./job-scene.ts";
 import { leftOfQueue } from "./left-of-queue.ts";
 
@@ -86,13 +87,33 @@ labTest(
   "the deletion of a queue leaves the keys that only look like its parts",
   async (kv, lab) => {
     const { jobs } = await startOrders(kv, lab);
-    const own = ["7", "8.done", "8.result", "8.steps000"].map((name) => `orders/job/${name}`);
+    const names = ["7", "8.done", "8.result", "8.steps000"];
+    const own = ["orders/due/_concurrency", ...names.map((name) => `orders/job/${name}`)];
     for (const key of own) await kv.put(key, "mine");
     await jobs.delete();
     assert.equal(await kv.keys({ prefix: "orders/" }).toArray(), own);
     assert.is(await leftOfQueue(kv, "orders"), own.length);
   },
 );
+
+labTest("a folder with the name of a queue's folder shows no queue below it", async (kv, lab) => {
+  for (const folder of ["app/progress/", "app/due/", "app/imported/"]) {
+    const { revision: since } = await kv.put("other", "");
+    const jobs = kv.jobs(`${folder}q`);
+    await jobs.limit({ max: 100, per: "1s" });
+    await kv.put(`${folder}q/progress/7`, "1", { contentType: progressType });
+    await kv.put(`${folder}q/imported/7`, "", { contentType: receiptType });
+    const key = `${folder}mine`;
+    const { revision } = await kv.put(key, "");
+    await lab.sleep("1s");
+    for (const at of [{}, { revision }])
+      assert.equal(await kv.keys({ prefix: folder, ...at }).toArray(), [key]);
+    assert.is(await kv.count({ prefix: folder }), 1);
+    const [first] = await kv.watch({ prefix: folder, since }).next().then(Object.values);
+    assert.is(first.key, key);
+    assert.is(await kv.count({ prefix: `${folder}q/progress/` }), 1);
+  }
+});
 
 labTest("a job and a key never replace each other", async (kv) => {
   const jobs = kv.jobs("q");

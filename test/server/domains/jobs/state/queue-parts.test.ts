@@ -12,8 +12,12 @@ import { MapRequests } from "../../../../../lab/state/map-requests.ts";
 import { MapRows } from "../../../../../lab/state/map-rows.ts";
 import { SeededRandom } from "../../../../../lab/world/random.ts";
 import { sliceLimits } from "../../../../../server/domains/jobs/state/job-migration.ts";
-import { jobOfValueKey, receiptType } from "../../../../../server/domains/jobs/state/job-rows.ts";
-import { partPrefix } from "../../../../../server/domains/jobs/state/part-addresses.ts";
+import {
+  jobOfValueKey,
+  receiptType,
+  tokenOf,
+} from "../../../../../server/domains/jobs/state/job-rows.ts";
+import { isAddress, partPrefix } from "../../../../../server/domains/jobs/state/part-addresses.ts";
 import { isMovingParts } from "../../../../../server/domains/jobs/state/part-migration.ts";
 import { PartReader } from "../../../../../server/domains/jobs/state/queue-parts.ts";
 import { index } from "../../../../../server/raft/entry.ts";
@@ -194,6 +198,10 @@ class Comparison {
       assert.deepEqual(read(hiding).map(lineOf), read(plain).map(lineOf));
     const all = this.#all(plain);
     assertAlike(this.#all);
+    // The order in which jobs have ended follows from these revisions.
+    const endsIn = (machine: Machine) =>
+      this.#all(machine).flatMap((row) => (row.key.endsWith(".done") ? row.createRevision : []));
+    assert.deepEqual(endsIn(hiding), endsIn(plain));
     assertAlike((machine) => machine.list(everything, true));
     assertAlike((machine) => all.flatMap(({ key }) => machine.get(key)));
     for (const prefix of ["q/due/", "q/progress/", "q/imported/", "q/job/j1.", "q/job/late."])
@@ -224,6 +232,30 @@ test("hidden parts behave as keys did, and the keys of a user neither vanish nor
   } finally {
     Object.assign(sliceLimits, realLimits);
   }
+});
+
+test("a job looks for no part among the keys, unless its queue has keys", () => {
+  const machine = Object.assign(new Machine(), { features: knownFeatures });
+  const asked: string[] = [];
+  for (const name of ["get", "revisions", "remove"] as const) {
+    const read = machine.rows[name].bind(machine.rows);
+    Object.assign(machine.rows, { [name]: (key: string) => (asked.push(key), read(key)) });
+  }
+  const [queue, token] = ["q", tokenOf({ lane: "", dueMs: 1, ordinal: 0, id: "7" })];
+  const added = { queue, token, state: Buffer.from(state), value: Buffer.from("") };
+  const adding = transactionWith([], { op: "putJob", ...added, contentType: null });
+  const ending = transactionWith(
+    [],
+    put("q/job/8.done", state, day),
+    put("q/job/8.result", "", day),
+  );
+  for (const command of [adding, ending])
+    assert.equal(machine.run(command, 1, 1).op, "transaction");
+  assert.deepEqual(
+    asked.filter((key) => key.startsWith("q/job/") && isAddress(key)),
+    [],
+  );
+  assert.ok(!asked.includes(`${partPrefix}q/job/7.result`));
 });
 
 test("a list that stops at deleted rows continues with every key and every part", () => {
