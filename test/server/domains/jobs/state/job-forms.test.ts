@@ -238,6 +238,9 @@ test("jobs behave alike as keys, as records and during their migration, and leav
   try {
     const rules = new RecordRules();
     for (let seed = 1; seed <= seedCount; seed++) new Comparison(seed, rules).run();
+    // Each new kind of draw changes all runs, so a rare case may need further seeds.
+    for (let seed = seedCount + 1; rules.unreached.size > 0 && seed <= 2 * seedCount; seed++)
+      new Comparison(seed, rules).run();
     assert.deepEqual([...rules.unreached], []);
   } finally {
     Object.assign(sliceLimits, realLimits);
