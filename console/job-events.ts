@@ -1,4 +1,4 @@
-/** What has happened to a job, in the order of time: its runs, its steps, its waits, its signals, its children and its end. */
+/** The events of a job, in the order of time: its runs, its steps, its waits, its signals, its children and its end. */
 
 import {
   placeText,

@@ -28,7 +28,7 @@ export interface RecordedStep extends Pick<StepSummary, "kind" | "name"> {
   readonly error?: string;
 }
 
-/** What stays of an ended job. Its `value` is missing only with `valueOmitted`. */
+/** The record of an ended job. Its `value` is missing only with `valueOmitted`. */
 export interface JobRecord<T = Uint8Array, R = unknown> extends Omit<JobInfo<T, R>, "state"> {
   readonly state: EndedJobState;
   /** Missing if the job was added before the upgrade to 3.0, or was imported. */

@@ -19,7 +19,7 @@ export interface DeletionSelection extends Selection {
   /** Selects all keys. It cannot be combined with a bound. */
   readonly all?: boolean | undefined;
   /**
-   * What happens to the jobs, steps, results and settings of queues in the range. Without it, a range that has any rejects with
+   * Keeps or deletes the jobs, steps, results and settings of queues in the range. Without it, a range that has any rejects with
    * `conflict`, and `all` deletes them.
    */
   readonly queues?: "keep" | "delete" | undefined;

@@ -4,7 +4,7 @@ import { isBounded, type KeyBounds } from "./key-order.ts";
 
 export type DeletedBounds = KeyBounds & { readonly all?: boolean | undefined };
 
-/** What a deletion does with the queues in its range. */
+/** Whether a deletion keeps or deletes the queues in its range. */
 export const queueChoices = ["keep", "delete"] as const;
 
 export type QueueChoice = (typeof queueChoices)[number];

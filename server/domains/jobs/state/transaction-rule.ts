@@ -1,4 +1,4 @@
-/** What jobs add to whole transactions: a restart makes a stream the output of a job, and a move of keys may be the failure of a job. */
+/** The rules of jobs for whole transactions: a restart makes a stream the output of a job, and a move of keys may be the failure of a job. */
 
 import { rejected, type Failed } from "../../../state/commands/failed.ts";
 import type { KeyGuard, Right, TransactionRule } from "../../../state/keys/log-operation.ts";

@@ -28,7 +28,7 @@ export const port: PortDeclaration<"series"> = {
           options,
         );
         if (!written.ok) return written;
-        assert(written.result.op === "series", "the result is that of a command for series");
+        assert(written.result.op === "series", "a command for series has a result of series");
         return { ok: true, result: written.result };
       },
     }),
