@@ -68,13 +68,16 @@ scenario("every kind of write comes after the start of a watch", async (scope) =
     (key) => kv.shardOf(key).put(key, ""),
     (key) => kv.request({ method: "PUT", path: `/v1/kv/${key}`, body: "" }),
     () => kv.deleteRange({ prefix: "b/" }),
-    (key) => kv.jobs(key).pause(),
   ];
   for (const write of writes) {
     const changes = kv.watch({ prefix: "b/" });
     await write("b/1");
     assert.match((await keysOf(changes, 1)).join(), /^b\/1/);
   }
+  // Only a watch within the queue sees its settings.
+  const settings = kv.watch({ prefix: "b/1/due/" });
+  await kv.jobs("b/1").pause();
+  assert.match((await keysOf(settings, 1)).join(), /^b\/1\/due\//);
 });
 
 scenario("a write that overtakes the connection of a running watch is returned", async (scope) => {
