@@ -76,7 +76,7 @@ scenario("a newer export of a queue adds only its new jobs", async (scope) => {
   assert.match(await copy(), /^0 /);
   for (const _ of [1, 2]) await must(await target.take(), "the job is due").finish();
   // The target forgets the chosen id.
-  await run("$kv delrange bgrown/job/ --queues keep");
+  await run("$kv delrange bgrown/job/ --queues delete");
   await failFirst();
   await source.add("3");
   assert.match(await copy(), /^0 imported 2 keys\n.*2 jobs were skipped/);
