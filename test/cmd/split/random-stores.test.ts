@@ -91,8 +91,9 @@ test("the seeds produce every kind of hidden row and of stored result", () => {
     .filter(({ counts }) => !counts.includes(1))
     .flatMap((trial) => drawnStore(trial, oldQueues).shards);
   const kinds = shards.map(({ rows }) => [...rows.keys()].filter(isHidden).map(kindOf));
-  // Deno KV stops a split, so it has its own test.
-  const keys = [...shards.flatMap(({ rows }) => [...rows.keys()].filter(isHidden)), "\0deno/"];
+  // These kinds stop a split, so they have their own tests.
+  const stopping = ["\0deno/", "\0ended-range/"];
+  const keys = [...shards.flatMap(({ rows }) => [...rows.keys()].filter(isHidden)), ...stopping];
   deepStrictEqual(
     new Set(keys.map((key) => kindOfRow(key)?.prefix)),
     new Set(storedKinds().map(({ prefix }) => prefix)),
@@ -126,6 +127,12 @@ scopedTest("a hidden row without a rule is a problem", async (scope) => {
       `cannot split the internal rows of the kind ${kindOf(key)};`,
     );
   }
+});
+
+scopedTest("an unfinished erasure of the records of jobs is a problem", async (scope) => {
+  const parents = [shardWith("\0ended-range/1").backUp(scope)];
+  const { report } = await splitFiles(scope, parents, { shards: 2 });
+  assert.match(report.problems.join(), /were being erased; make a new backup/);
 });
 
 scopedTest("an unknown feature stops the split", async (scope) => {
