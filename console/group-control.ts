@@ -35,12 +35,17 @@ export function groupsSection(view: OpenView, queue: string, group: string | nul
 function groupsTable(view: OpenView, queue: string): HTMLElement {
   const read = async (after: string | undefined, signal: AbortSignal): Promise<TablePage> => {
     const { groups = [], next } = (await groupsPage(queue, after, signal)) ?? {};
-    const lines = groups.map(({ group, paused, limit }): LiveRow => [
-      group,
-      nameLink(jobGroupsAddress(queue, group), group),
-      paused ? h("b.warn", "Paused") : "Not paused",
-      limit && rateText(limit),
-    ]);
+    const lines = groups.map((each): LiveRow => {
+      if (each.group === null)
+        return [each.hash, `Hash ${each.hash}`, h("b.warn", "Deleted"), null];
+      const { group, paused, limit } = each;
+      return [
+        group,
+        nameLink(jobGroupsAddress(queue, group), group),
+        paused ? h("b.warn", "Paused") : "Not paused",
+        limit && rateText(limit),
+      ];
+    });
     return { lines, cursor: next ?? undefined };
   };
   const columns = ["Group", "State", "Own limit"];

@@ -116,6 +116,12 @@ export interface ListedGroup {
   readonly limit: RateLimit | null;
 }
 
+/** The name of a deleted group is erased. */
+interface DeletedGroup {
+  readonly group: null;
+  readonly hash: string;
+}
+
 export interface GroupStatus extends ListedGroup, Pick<QueueStatus, "groupLimit"> {
   readonly deleted: boolean;
   readonly waiting: number;
@@ -235,7 +241,7 @@ export const groupStatus = (queue: string, group: string, signal: AbortSignal) =
 
 export const groupsPage = (queue: string, after: string | undefined, signal: AbortSignal) =>
   unlessHeld(
-    askNode<{ groups: ListedGroup[]; next: string | null }>(
+    askNode<{ groups: (ListedGroup | DeletedGroup)[]; next: string | null }>(
       withQuery(queuePath(queue, "groups"), { limit: String(pageLines), after }),
       { signal },
     ),

@@ -44,9 +44,16 @@ function merged<O extends AnyJobOptions>(
 const structuredCopy = (value: unknown): unknown =>
   Array.isArray(value) ? value.slice() : value instanceof Date ? new Date(value) : value;
 
+/** A job without its group would escape the limit, the pause and the deletion of that group. */
+const unsetGroup = (given: unknown) =>
+  badArgument(`\`group\` is ${String(given)}; set it, or leave it out`, "group", {
+    outcome: "not_applied",
+  });
+
 /** Throws `bad_request` if one of `given` is invalid. */
 export function extendedDefaults(earlier: JobDefaults | null, given: JobDefaults): JobDefaults {
   const defaults = merged(earlier ?? {}, checkOptions("jobs.with", given), () => true);
+  if ("group" in given && (given.group ?? null) === null) throw unsetGroup(given.group);
   newJobJson("", defaults);
   return defaults;
 }
@@ -58,6 +65,7 @@ export function withDefaults<O extends AnyJobOptions>(
   applies: (option: JobOption) => boolean = () => true,
 ): O {
   if (defaults === null) return options;
+  if (defaults.group !== undefined && (options.group as unknown) === null) throw unsetGroup(null);
   const hasId = (options.id ?? null) !== null;
   const hasGroup =
     (options.group === undefined ? (defaults.group ?? null) : options.group) !== null;

@@ -18,13 +18,17 @@ import { putLimit, type QueueRate, type QueueStatus } from "./queue-control.ts";
 import type { QueueRequests } from "./queue-requests.ts";
 
 export interface JobGroupSettings {
-  readonly group: string;
+  /** Null for a deleted group, whose name is erased. */
+  readonly group: string | null;
+  /** Only for a deleted group: a hash of its name. Its `status` has the same hash. */
+  readonly hash?: string;
   readonly paused: boolean;
   /** The limit of this group itself. */
   readonly limit: QueueStatus["limit"];
 }
 
 export interface JobGroupStatus extends JobGroupSettings, Pick<QueueStatus, "groupLimit"> {
+  readonly group: string;
   /** If true, the group is paused, and takes no new job. */
   readonly deleted: boolean;
   /** The jobs that wait for their turn, the limit or the pause. */
@@ -101,7 +105,7 @@ export class JobGroup<T = Uint8Array, R = unknown> {
 
   /**
    * Cancels all jobs of the group, also running and failed ones, and their children. Then it erases their ids, results, progress and
-   * records. Until `resume`, `add` rejects a job of this group with `bad_request`. It sends several requests; after an error, call it again.
+   * records, and the records of their children. Until `resume`, `add` rejects a job of this group with `bad_request`. It sends several requests; after an error, call it again.
    */
   async delete(options: CallOptions = {}): Written {
     const requests = this.#port.requests("group.delete", options);

@@ -7,6 +7,7 @@ import {
   firstIssue,
   inputOfText,
   isOptional,
+  ownFailureIn,
   traitsOf,
   type CommandForm,
   type Field,
@@ -138,13 +139,13 @@ class CommandReader {
       word === undefined ? "" : word === "key" ? words.keyAt(position) : words.text(position);
     if (typeof key !== "string") return key;
     const input = isRepeated ? texts : inputOfText(field, texts[0] ?? "");
-    return checked(field, input, ({ message, path }) => {
-      const at = isRepeated ? Number(path?.[0].key ?? 0) : 0;
+    return checked(field, input, (issue) => {
+      const at = isRepeated ? Number(issue.path?.[0].key ?? 0) : 0;
       const text = texts[at] ?? "";
       const mayBeFlag = isOptional(field) && /^--[a-z]/.test(text);
       const unknownFlag = mayBeFlag ? words.tooMany(position + at) : null;
       if (unknownFlag !== null) return unknownFlag;
-      const problem = invalid(text, label, wordForm ?? message);
+      const problem = problemOf(issue, { text, name: label, wordForm });
       return this.#words.problem(position + at, wrongWord?.(form, text) ?? problem);
     });
   }
@@ -156,8 +157,8 @@ class CommandReader {
     const text = String(given);
     const input =
       typeof given !== "string" ? given : isRepeated ? text.split("\0") : inputOfText(field, text);
-    return checked(field, input, ({ message }) => {
-      const problem = invalid(text, `--${flag}`, wordForm ?? message);
+    return checked(field, input, (issue) => {
+      const problem = problemOf(issue, { text, name: `--${flag}`, wordForm });
       return this.#words.wrongFlag(flag, wrongWord?.(this.#form, text) ?? problem);
     });
   }
@@ -170,6 +171,21 @@ function checked(
 ): ReadValue {
   const result = v.safeParse(field, input, firstIssue);
   return result.success ? { ok: true, value: result.output } : problem(result.issues[0]);
+}
+
+interface WrongWord {
+  readonly text: string;
+  readonly name: string;
+  readonly wordForm: string | undefined;
+}
+
+/** A check with a failure of its own has no form to suggest. Its remedy follows the last semicolon. */
+function problemOf(issue: v.GenericIssue, { text, name, wordForm }: WrongWord): WordProblem {
+  const own = wordForm === undefined ? ownFailureIn(issue, name) : null;
+  if (own === null) return invalid(text, name, wordForm ?? issue.message);
+  const [, what = own.detail, advice = "use another value"] =
+    /^(.*); (.*)$/s.exec(own.detail) ?? [];
+  return [what, advice];
 }
 
 const invalid = (text: string, name: string, form: string): WordProblem => [

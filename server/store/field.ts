@@ -165,6 +165,10 @@ export const refusedIf = <T>(
     addIssue({ input: new OwnFailure((field) => failure(field, dataset.value)) });
   });
 
+/** Null unless the issue comes from `refusedIf`. */
+export const ownFailureIn = ({ input }: v.GenericIssue, name: string): Failure | null =>
+  input instanceof OwnFailure ? input.of(name) : null;
+
 /** The first problem is the answer. */
 export const firstIssue = { abortEarly: true } as const;
 
@@ -178,7 +182,8 @@ export function valueOfField<T>(
   const checked = v.safeParse(field, input, firstIssue);
   if (checked.success) return { ok: true, value: checked.output };
   const [issue] = checked.issues;
-  if (issue.input instanceof OwnFailure) return issue.input.of(name);
+  const own = ownFailureIn(issue, name);
+  if (own !== null) return own;
   if (shown === undefined) return badRequest(`\`${name}\` is missing; use ${issue.message}`, name);
   return invalidValue(name, shown, issue.message);
 }

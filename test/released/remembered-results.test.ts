@@ -231,6 +231,10 @@ const ofQueues: readonly (readonly TransactionOperation[])[] = [
   [added("key")],
   [putOf("p/job/a", "")],
   [{ ...added("b"), state: utf8('{"attempt":0,"group":"closed"}') }],
+  ["one", "other"].map((group) => ({
+    ...added("b"),
+    state: utf8(JSON.stringify({ attempt: 0, group })),
+  })),
 ];
 
 /** A job with a page, a closed group, a key in the place of a job, and more parts than a deletion can pass. */

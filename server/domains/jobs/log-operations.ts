@@ -196,6 +196,13 @@ export const jobRejections: Rejections<"jobs"> = {
     text: () =>
       "the group of the job was deleted, and takes no job; to use it again, resume the group",
   },
+  idOfOtherGroup: {
+    code: 46,
+    failure: "bad_request",
+    field: "id",
+    text: () =>
+      "a job of another group has this id; groups share the ids of their queue, so put the name of the group into the id",
+  },
   stepStored: {
     code: 14,
     field: "name",

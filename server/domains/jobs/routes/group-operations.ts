@@ -49,6 +49,7 @@ const getGroup = operation({
         waiting: String(waiting),
         active: String(active),
         paused: deleted ? "yes, and deleted" : paused ? "yes" : "no",
+        hash: status.hash ?? "",
         limit: limit === undefined ? "none" : limitText(limit),
         next: limitedForMs === 0 ? "" : `in ${renderTime(limitedForMs)}`,
       };
@@ -63,7 +64,7 @@ const getGroups = operation({
   id: "listJobGroups",
   summary: "Lists the groups that are paused, or have a rate limit of their own",
   description:
-    "The order is arbitrary, and deleted groups are missing. A page may be short or empty although another one follows.",
+    "The order is arbitrary. A deleted group is paused, and has only the `hash` that its status shows. A page may be short or empty although another one follows.",
   route: "GET /v1/jobs/{queue}/groups",
   path: ofQueue,
   query: {
@@ -93,9 +94,9 @@ const groupsCommand = ownCommand({
       if (listed.answer.next === null) break;
       after = listed.answer.next;
     }
-    const rows = groups.map(({ group, paused, limit }) => [
-      renderKey(group),
-      paused ? "paused" : "",
+    const rows = groups.map(({ group, hash, paused, limit }) => [
+      group === null ? `(hash ${hash})` : renderKey(group),
+      group === null ? "deleted" : paused ? "paused" : "",
       limit === null ? "" : limitText(limit),
     ]);
     const text = rows.map((row) => row.filter(Boolean).join("  ")).join("\n");

@@ -26,18 +26,33 @@ import { namedObject, withTraits } from "../../../store/field.ts";
 import { nothing, reply } from "../../../store/format/reply-forms.ts";
 import { renderKey } from "../../../store/format/terminal-text.ts";
 import type { ListedPart } from "../../../store/options.ts";
+import { originOfFailed } from "../state/job-rows.ts";
 import { findQueues } from "../store/queue-search.ts";
 import { deleteQueue } from "./queue-deletion.ts";
 
 /** Each name costs several reads. */
 const pageQueuesMax = 200;
 
+/** `mail/failed` belongs to the queue `mail`, so the prefix `mail/` does not select it. */
+function isSelected(queue: string, prefix: string): boolean {
+  const origin = originOfFailed(queue);
+  return origin === null ? queue.startsWith(prefix) : isSelected(origin, prefix);
+}
+
 /** The read of keys checks the right, and makes this node recent enough for the search. */
 async function queuesIn({ port, node }: Reach, part: ListedPart) {
   const read = await port.store.list({ prefix: part.prefix, limit: 1, keysOnly: true });
   if (!read.ok) return read;
-  const found = await findQueues(node.replica, part);
-  return found.ok ? { ...found, read } : found;
+  const names: string[] = [];
+  for (let { after } = part, more = true; more;) {
+    const limit = part.limit - names.length;
+    const found = await findQueues(node.replica, { ...part, after, limit });
+    if (!found.ok) return found;
+    names.push(...found.names.filter((name) => isSelected(name, part.prefix)));
+    after = found.names.at(-1) ?? null;
+    more = found.names.length === limit && names.length < part.limit;
+  }
+  return { ok: true, names, read } as const;
 }
 
 const listedQueue = namedObject("ListedQueue", { name: v.string() });
@@ -88,7 +103,7 @@ const cursorOf = ({ pass, queue, key }: Place): string =>
 
 function placeIn(cursor: string, prefix: string): Place | null {
   const [pass = "", queue = "", key, ...more] = lastOfCursor(cursor).split("\0");
-  const isOwn = queue.startsWith(prefix) || (queue === "" && key === undefined);
+  const isOwn = isSelected(queue, prefix) || (queue === "" && key === undefined);
   return /^\d$/.test(pass) && isOwn && more.length === 0
     ? { pass: Number(pass), queue, key }
     : null;

@@ -1,4 +1,4 @@
-/** The operations of transactions that change the settings of job groups (`group-gates.ts`). Both have the result of a delete. */
+/** The operations of transactions that change the settings of job groups (`group-gates.ts`), or serve their deletion. All have the result of a delete. */
 
 import { jobNameBytesMax } from "../../../../client/wire/job-options.ts";
 import * as codec from "../../../state/commands/codecs.ts";
@@ -16,6 +16,10 @@ import type { RateLimit } from "./job-gate.ts";
 import { laneOfJobGroup } from "./job-groups.ts";
 import { rehearsedJob } from "./job-hints.ts";
 import { duePrefix } from "./job-rows.ts";
+import { erasedSheetsMax } from "./recap-operations.ts";
+import { eraseRecaps } from "./recap-sheets.ts";
+import { sheetNameLength } from "./sheet-codec.ts";
+import { rightsOnJobs } from "./transaction-rule.ts";
 
 export interface ChangeJobGroupOperation extends GroupChange {
   readonly op: "changeJobGroup";
@@ -31,7 +35,20 @@ export interface ReviewJobGroupsOperation {
   readonly lanes: readonly string[];
 }
 
-export type JobGroupOperation = ChangeJobGroupOperation | ReviewJobGroupsOperation;
+/** Erases the recaps of children in the named sheets (`recaps.ts`). */
+export interface EraseChildRecapsOperation {
+  readonly op: "eraseChildRecaps";
+  readonly queue: string;
+  readonly lineages: readonly string[];
+  readonly sheets: readonly string[];
+}
+
+export const erasedLineagesMax = 256;
+
+export type JobGroupOperation =
+  | ChangeJobGroupOperation
+  | ReviewJobGroupsOperation
+  | EraseChildRecapsOperation;
 
 const changeCodec: codec.Codec<GroupChange["change"]> = {
   bytes: () => 1,
@@ -92,5 +109,25 @@ export const jobGroupOperations: LogOperations<JobGroupOperation> = {
     rights: ({ queue }) => ({ action: "write", prefix: duePrefix(queue) }),
     mostBytes: addsNothing,
     others: ({ lanes }, list) => list.rehearse(lanes.length, false),
+  },
+  eraseChildRecaps: {
+    ...common,
+    forms: [
+      {
+        code: 47,
+        fields: {
+          queue: codec.key,
+          lineages: codec.list(erasedLineagesMax, codec.text(64)),
+          sheets: codec.list(erasedSheetsMax, codec.text(sheetNameLength)),
+        },
+      },
+    ],
+    run(operation, run) {
+      eraseRecaps(run, { ...operation, op: "eraseRecaps", id: null, group: null });
+      return nothingDeleted;
+    },
+    rights: rightsOnJobs,
+    mostBytes: addsNothing,
+    others: ({ sheets }, list) => list.rehearse(sheets.length, true),
   },
 };

@@ -133,6 +133,19 @@ const isIdTaken = (rows: Rows, queue: string, id: string): boolean =>
   jobsIn(rows).has(failedQueue(queue), id) ||
   rows.revisions(jobDoneKey(queue, id)) !== null;
 
+/** Such an add is no duplicate: it would be lost, or would mix the data of two groups. A deployment may add or remove `group`. */
+function isHeldByOtherGroup(
+  rows: Rows,
+  { queue, id, state: { group } }: Pick<Job, "queue" | "id" | "state">,
+  ofOtherForm: Job | null,
+): boolean {
+  if (group === undefined) return false;
+  const job = jobsIn(rows).find(queue, id) ?? jobsIn(rows).find(failedQueue(queue), id);
+  const done = job === null ? rows.get(jobDoneKey(queue, id)) : null;
+  const states = [job?.state, done && jobStateIn(done.value), ofOtherForm?.state];
+  return states.some((state) => (state?.group ?? group) !== group);
+}
+
 /** The delay begins at the time of the entry, because the estimates of the nodes differ. */
 function putJob(
   { rows, revision, wallMs }: JobScope,
@@ -153,6 +166,8 @@ function putJob(
     const inTheWay = rules.hasParts ? keyInTheWayOf(rows, { ...added, id }, isTaken) : null;
     if (inTheWay !== null) return rejected("keyInTheWay", inTheWay);
     if (isTaken || holder !== null) {
+      if (rules.hasParts && isHeldByOtherGroup(rows, { ...added, id }, holder))
+        return rejected("idOfOtherGroup", null);
       // An untried job returns beside its successor, so a job of each form may wait.
       const debounces = isDebounced(added) || (holder !== null && isDebounced(holder));
       const waitsForValue = (job: Job): boolean =>

@@ -21,6 +21,7 @@ declare module "../../../state/commands/rejection.ts" {
       | "stepStored"
       | "stepsFull"
       | "groupClosed"
+      | "idOfOtherGroup"
       | "queueInRange"
       | "queueIsMoving"
       | "stepsInUse"

@@ -23,9 +23,11 @@ import {
   originOfFailed,
   priorityOf,
   scheduleLane,
+  type JobState,
 } from "./job-rows.ts";
 import { fieldsOf, jobStateIn, keptMsOf, usesSteps } from "./job-state.ts";
 import { pageKey } from "./step-pages.ts";
+import { hashOfLink } from "./step-records.ts";
 
 export interface Recap {
   /** The id in the keys of the job. */
@@ -78,9 +80,20 @@ export interface RecapFilter {
   /** The id of the program, or the id in the keys. */
   readonly id: string | null;
   readonly group: string | null;
+  /** With it, only the children with one of these `lineageOf`, whatever `id` and `group` are. */
+  readonly lineages?: readonly string[] | undefined;
 }
 
-export function isRecapOf({ id, group }: RecapFilter, recap: Recap): boolean {
+/** Names the children that one transaction has added. It includes the queue, because an imported copy of the parent has the same link. */
+export const lineageOf = (parentQueue: string, linkHash: string): string =>
+  hashOfLink(`${parentQueue}\0${linkHash}`);
+
+/** Empty for a job without a parent. */
+export const lineageIn = ({ parent }: JobState): string =>
+  parent === undefined ? "" : lineageOf(parent.queue, hashOfLink(parent.link));
+
+export function isRecapOf({ id, group, lineages }: RecapFilter, recap: Recap): boolean {
+  if (lineages !== undefined) return lineages.includes(lineageIn(jobStateIn(recap.state)));
   if (id === null && group === null) return true;
   const state = jobStateIn(recap.state);
   const hasId = id === null || id === recap.id || id === state.id;

@@ -7,6 +7,7 @@
  *   4. The halted job is deleted last. So after an interruption, the same request finds it, and continues.
  */
 
+import type { StepRecord } from "../../../../client/wire/step-records.ts";
 import { jobToken, partsOfToken } from "../state/job-rows.ts";
 import { jobStateIn } from "../state/job-state.ts";
 import { linesIn } from "../state/step-pages.ts";
@@ -18,6 +19,11 @@ import { findJob, type StoredJob } from "./job-lookup.ts";
 import { lastingToken, withdrawalOf } from "./job-moves.ts";
 import type { QueueAccess } from "./queue-access.ts";
 import { readPages, recordsIn } from "./stored-steps.ts";
+
+export interface TreeAccess extends QueueAccess {
+  /** Gets the steps of each job whose children are looked up. */
+  readonly onSteps?: (queue: string, records: readonly StepRecord[]) => void;
+}
 
 /** Each lookup reads the value of its job. */
 const partJobsMax = 32;
@@ -41,12 +47,13 @@ export const hasSteps = ({ state }: StoredJob): boolean =>
 
 /** The children of the job with this token that have not reported an end. */
 async function openChildren(
-  { store, queue }: QueueAccess,
+  { store, queue, onSteps }: TreeAccess,
   token: string,
 ): Promise<ChildPart[] | Failure> {
   const pages = await readPages(store, queue, partsOfToken(token)?.id ?? "");
   if ("ok" in pages) return pages;
   const records = recordsIn(pages.flatMap((page) => [...linesIn(page)]));
+  onSteps?.(queue, records);
   const ended = new Set(
     records.flatMap(({ kind, name, at }) => (kind === "child" ? `${at} ${name}` : [])),
   );
@@ -83,7 +90,7 @@ function isNewPart({ link, ids }: ChildPart, seen: Set<string>): boolean {
 }
 
 /** The transaction changes nothing, but needs the right to cancel jobs of the queue. */
-async function checkRight({ store, queue }: QueueAccess): Promise<Failure | null> {
+export async function checkRight({ store, queue }: QueueAccess): Promise<Failure | null> {
   const otherwise = [{ op: "cancelJob", queue, token: jobToken(0, "0") }] as const;
   const done = await store.transact({ op: "transaction", conditions: [], then: [], otherwise });
   if (done.ok) return null;
@@ -93,7 +100,7 @@ async function checkRight({ store, queue }: QueueAccess): Promise<Failure | null
 
 /** Step 1. It adds the queues of all unfinished descendants to `queues`. */
 export async function checkRights(
-  parent: QueueAccess,
+  parent: TreeAccess,
   token: string,
   { queues, seen = new Set() }: { readonly queues: Set<string>; readonly seen?: Set<string> },
 ): Promise<Failure | null> {
@@ -116,7 +123,7 @@ export async function checkRights(
 
 /** Step 3. */
 export async function cancelChildren(
-  parent: QueueAccess,
+  parent: TreeAccess,
   token: string,
   seen: Set<string> = new Set(),
 ): Promise<Failure | null> {
@@ -130,7 +137,7 @@ export async function cancelChildren(
 }
 
 async function cancelPart(
-  access: QueueAccess,
+  access: TreeAccess,
   part: ChildPart,
   seen: Set<string>,
 ): Promise<Failure | null> {
@@ -155,7 +162,7 @@ async function cancelPart(
 
 /** Steps 3 and 4. */
 export async function cancelHalted(
-  access: QueueAccess,
+  access: TreeAccess,
   token: string,
   seen?: Set<string>,
 ): Promise<Failure | null> {

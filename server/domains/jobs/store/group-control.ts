@@ -10,6 +10,7 @@ import {
   groupSettingsKey,
   groupSettingsPrefix,
   groupTakesKey,
+  hashOfLane,
 } from "../state/group-gates.ts";
 import type { ChangeJobGroupOperation } from "../state/group-operations.ts";
 import type { RateLimit } from "../state/job-gate.ts";
@@ -65,13 +66,15 @@ export async function defaultOfGroups({
 }
 
 export const listedGroup = v.object({
-  group: v.string(),
+  group: documented(v.nullable(v.string()), "`null` for a deleted group, whose name is erased."),
+  hash: optionalField(v.string(), "Only for a deleted group: a hash of its name."),
   paused: v.boolean(),
   limit: documented(v.nullable(rateLimit), "The limit of this group itself."),
 });
 
 export const groupStatus = v.object({
   ...listedGroup.entries,
+  group: v.string(),
   groupLimit: optionalField(rateLimit, "The limit that applies if `limit` is `null`."),
   deleted: documented(v.boolean(), "If true, the group is paused, and takes no new job."),
   waiting: documented(natural, "The jobs that wait for their turn, the limit or the pause."),
@@ -102,6 +105,7 @@ export async function statusOfGroup(
   return {
     ok: true,
     group,
+    hash: settings.isClosed && hashOfLane(lane),
     paused: settings.isPaused === true,
     limit: settings.limit ?? null,
     groupLimit: groupSettingsIn(rows[0] ?? null).limit,
@@ -125,8 +129,10 @@ export async function listGroups(
   });
   if (!page.ok) return page;
   const groups = page.rows.flatMap((row) => {
-    const { name: group, isPaused = false, limit: own = null } = groupSettingsIn(row);
-    return group === undefined ? [] : { group, paused: isPaused, limit: own };
+    const settings = groupSettingsIn(row);
+    const { name: group = null, isPaused = false, limit: own = null } = settings;
+    const hash = settings.isClosed && row.key.slice(prefix.length);
+    return (group ?? hash) === undefined ? [] : { group, hash, paused: isPaused, limit: own };
   });
   return { ok: true, groups, next: (page.more && page.last?.slice(prefix.length)) || null };
 }

@@ -3,9 +3,9 @@
  *
  *   1. The first request *closes* the group: no job is added, and none is taken.
  *   2. A *pass* reads the lanes of the queue and of its failed jobs, and cancels the jobs of the group with their children.
- *      Passes follow each other until one finds no job.
+ *      It erases what these children leave (`descendant-erasure.ts`). Passes follow each other until one finds no job.
  *   3. The kept ids, results and progress of the group are deleted.
- *   4. Its records are erased. They come last, because each cancellation leaves one.
+ *   4. Its records are erased, after those of the children that they name. They come last, because each cancellation leaves one.
  *
  * A job can escape a pass only by a move. Jobs that count in the group may move anywhere, so a pass that begins beside such a job is
  * never the last one. All other jobs can only move into the lane of the group, which a pass reads last.
@@ -44,7 +44,8 @@ import {
 } from "../state/job-rows.ts";
 import { jobStateIn } from "../state/job-state.ts";
 import { leftProgressPrefix } from "../state/left-progress.ts";
-import { cancelChildren, cancelHalted, checkRights } from "./child-cancelling.ts";
+import { cancelChildren, cancelHalted, checkRights, type TreeAccess } from "./child-cancelling.ts";
+import { DescendantErasure } from "./descendant-erasure.ts";
 import { changeJobGroup } from "./group-control.ts";
 import { findJob } from "./job-lookup.ts";
 import { hasToken, remove } from "./job-moves.ts";
@@ -53,6 +54,7 @@ import { clocksOf } from "./job-surroundings.ts";
 import { localRows } from "./local-rows.ts";
 import type { QueueAccess } from "./queue-access.ts";
 import { eraseRecaps } from "./recap-erasure.ts";
+import { checkRecapAccess } from "./recap-lookup.ts";
 
 /** The place of a deletion between two requests. */
 interface Cursor {
@@ -132,7 +134,8 @@ export async function deleteGroupPart(
 
 /** The work of one request. */
 class GroupDeletion {
-  readonly #access: QueueAccess;
+  readonly #access: TreeAccess;
+  readonly #descendants: DescendantErasure;
   readonly #group: string;
   /** The settings of the closed group. */
   readonly #closed: Row;
@@ -141,7 +144,11 @@ class GroupDeletion {
   #isDirty = false;
 
   constructor(access: QueueAccess, group: string, closed: Row) {
-    this.#access = access;
+    this.#descendants = new DescendantErasure(access);
+    this.#access = {
+      ...access,
+      onSteps: (queue, records) => this.#descendants.addSteps(queue, records),
+    };
     this.#group = group;
     this.#closed = closed;
   }
@@ -171,8 +178,7 @@ class GroupDeletion {
       if (++pass >= passesMax) return conflict("the jobs of the group keep returning");
       part = 0;
     }
-    const ofRecaps = { group: this.#group, entriesMax: erasuresMax };
-    const erased = part < parts.length ? null : await eraseRecaps(this.#access, ofRecaps);
+    const erased = part < parts.length ? null : await this.#eraseRecaps();
     if (erased?.ok === false) return erased;
     const more = erased?.more ?? true;
     const settings = await store.list({ prefix: this.#closed.key, limit: 1 });
@@ -180,6 +186,18 @@ class GroupDeletion {
     if (settings.rows[0]?.revision !== this.#closed.revision) return resumed;
     const rest = more && { after: cursorText({ pass, isDirty: this.#isDirty, part, after }) };
     return { ok: true, more, ...rest, cancelled: this.#cancelled, revision: settings.revision };
+  }
+
+  /** Step 4. */
+  async #eraseRecaps(): Promise<Result<{ readonly more: boolean }>> {
+    const [access, group] = [this.#access, this.#group];
+    return (
+      (await checkRecapAccess(access)) ??
+      (await checkRecapAccess({ ...access, queue: failedQueue(access.queue) })) ??
+      (await this.#descendants.addGroup(group)) ??
+      (await this.#descendants.run()) ??
+      eraseRecaps(access, { group, entriesMax: erasuresMax })
+    );
   }
 
   /** Step 2. It passes over the lanes of other groups. */
@@ -251,7 +269,8 @@ class GroupDeletion {
       const failure = await this.#cancelIfHalted(id);
       if (failure !== null) return failure;
     }
-    return null;
+    // The parents may leave no record that leads to their children.
+    return this.#descendants.run();
   }
 
   async #cancelIfHalted(id: string): Promise<Failure | null> {

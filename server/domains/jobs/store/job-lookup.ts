@@ -5,6 +5,7 @@
  *   2. One linearizable read gets all rows that the job may have. If it has a value but no state, the hint was old or missing.
  *   3. Then 1 follows again. If the hint stays the same, the job is from before the index, and a scan finds its token.
  *
+ * The index checks no rights, and a refusal names its key. So the right on a queue is checked before its index is read.
  * Most jobs are in their queue, so only their two rows are read first. The proof that a key is missing reads further pages.
  */
 
@@ -25,6 +26,7 @@ import { Interruption } from "./interruption.ts";
 import type { Waiting } from "./job-search.ts";
 import { jobStateIn, keptMsOf } from "../state/job-state.ts";
 import { pendingMsIn } from "../../../../client/wire/pending-result.ts";
+import { localRows } from "./local-rows.ts";
 import type { QueueAccess } from "./queue-access.ts";
 import { local } from "./queue-lanes.ts";
 import { QueueListeners } from "../state/queue-news.ts";
@@ -48,8 +50,11 @@ const scanPageRows = 10_000;
 
 /** `id` is the id in the keys. */
 export async function findJob(access: QueueAccess, id: string): Promise<FoundJob> {
-  const queued = await findInQueue(access, id);
-  if (queued !== null) return queued;
+  const early =
+    (await refusalOf(access.store, access.queue)) ??
+    (await findInQueue(access, id)) ??
+    (await refusalOf(access.store, failedQueue(access.queue)));
+  if (early !== null) return early;
   /** The hints of the last try, as text. */
   let tried: string | null = null;
   for (;;) {
@@ -70,6 +75,12 @@ export async function findJob(access: QueueAccess, id: string): Promise<FoundJob
     }
     tried = hints.join();
   }
+}
+
+/** Null if the token may read all jobs of the queue. The reads that follow report any other failure. */
+async function refusalOf(store: QueueAccess["store"], queue: string): Promise<Failure | null> {
+  const read = await localRows(store, [duePrefix(queue), jobValueKey(queue, "")]);
+  return "ok" in read && read.code === "forbidden" ? read : null;
 }
 
 /** Null if the index does not lead to the job. */

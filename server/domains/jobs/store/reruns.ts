@@ -3,7 +3,13 @@
 import { transactionOf, type TransactionCommand } from "../../../state/commands/transaction.ts";
 import { failedOperationIn } from "../../../store/failure-reason.ts";
 import { conflict, notApplied, type Failure, type Result } from "../../../store/failure.ts";
-import { dueKey, jobDoneKey, jobResultKey, retryMsDefault } from "../state/job-rows.ts";
+import {
+  dueKey,
+  failedQueue,
+  jobDoneKey,
+  jobResultKey,
+  retryMsDefault,
+} from "../state/job-rows.ts";
 import { jobStateIn, scheduleIn } from "../state/job-state.ts";
 import { hasIdUntil, isDebounced } from "../state/reused-ids.ts";
 import { hasToken, remove } from "./job-moves.ts";
@@ -59,7 +65,7 @@ async function rerunOf(access: QueueAccess, id: string): Promise<TransactionComm
   if (!found.ok) return found;
   const { job: last } = found;
   if (last !== null && last.place !== "done") return last.place === "queue" ? isQueued : hasFailed;
-  const newest = await newestRecap(access, id);
+  const newest = await lastRecap(access, id);
   if (!newest.ok) return newest;
   const { recap } = newest;
   if (recap === undefined || recap.revision < (last?.state.revision ?? 0)) return noRecord;
@@ -84,6 +90,19 @@ async function rerunOf(access: QueueAccess, id: string): Promise<TransactionComm
     then: [...freeing, putJobInOrder(queue, token, job), ...ofSchedule.flatMap(({ then }) => then)],
     otherwise: [],
   };
+}
+
+/** If a worker of the failed jobs has finished the job, that queue has its recap. */
+async function lastRecap(access: QueueAccess, id: string): ReturnType<typeof newestRecap> {
+  const ofFailed = { ...access, queue: failedQueue(access.queue) };
+  const own = await newestRecap(access, id);
+  if (!own.ok) return own;
+  const other = (await checkRecapAccess(ofFailed)) ?? (await newestRecap(ofFailed, id));
+  if (!other.ok) return other;
+  const { recap } = other;
+  // A program may also add a job to that queue itself.
+  if (recap === undefined || jobStateIn(recap.state).failure === undefined) return own;
+  return recap.revision > (own.recap?.revision ?? 0) ? other : own;
 }
 
 /** The job is due at once. It has no parent, because the parent has got the first end. */

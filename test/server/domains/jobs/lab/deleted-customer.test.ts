@@ -101,7 +101,7 @@ story("a deleted customer leaves no row, and none comes back", async (lab) => {
   for (const queue of [orders, hooks]) await queue.group("acme").delete();
   await kv.queues({ prefix: "t/acme/" }).delete();
   await kv.streams({ prefix: "t/acme/" }).delete();
-  await kv.deleteRange({ prefix: "t/acme/" });
+  await kv.deleteRange({ prefix: "t/acme/", queues: "keep" });
 
   // The messages of deleted streams are swept in the background.
   await lab.sleep("2s");

@@ -309,7 +309,8 @@ story("the commands pause, limit, list and delete a group", async (lab) => {
     /^two {2}delayed for another [^,]*, group b {2}v$/m,
   );
   assert.match(await run("job delete-group q a"), /^deleted the group and 1 job,/);
-  assert.equal(await lab.kv.jobs("q").groups().toArray(), []);
+  const [, hash = "none"] = /^hash +(\w{32})$/m.exec(await run("job group q a")) ?? [];
+  assert.is((await run("job groups q")).split("\n")[0], `(hash ${hash})  deleted`);
 });
 
 test.run();

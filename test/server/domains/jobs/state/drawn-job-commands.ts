@@ -192,6 +192,9 @@ export class DrawnCommands {
         ...(this.hasGroupGates ? [{ group: "a", groupMax: 1, atMs: nowMs + 10 }] : []),
       ]),
     };
+    // Only the newest rules reject the id of another group. Without `hasMoves`, the run compares them with the rules of a hold.
+    if (!this.hasMoves && !this.hasDebounces && id !== "" && options.group !== undefined)
+      Object.assign(options, { group: "abc".charAt(Number(id.slice(1)) % 3) });
     const size = random.pick([0, 0, 0, inlineBytesMax, inlineBytesMax + 1]);
     const value = Buffer.from(String(++this.#count).padEnd(size));
     const delayMs = options.group === undefined ? random.pick([0, 0, 10]) : 0;
