@@ -160,7 +160,7 @@ class ParentSplit {
       shardOf: (key) => shardIn(plan.layout, key),
       movedTo,
       newName: (name) => plan.renames.queue(name),
-      renamed: (row) => plan.renames.row(row),
+      renamed: (row) => plan.renames.data(row),
       addAddress: (row, moreBytes) => survey.addAddress(row, moreBytes),
       addPartedLease: (lease, its) => survey.addPartedLease(lease, its),
       addProblem: (text) => survey.addProblem(text),

@@ -1,4 +1,4 @@
-/** Tells from the history whether keys of the source were written after the backup. An expiry is no write. */
+/** Tells from the history whether keys of the source were written after the backup. An expiry is no write, and neither is the migration of a queue's data. */
 
 import { CutWindow } from "../../node/backup/cut-window.ts";
 import { answered } from "../../node/outbound/answers.ts";
@@ -9,6 +9,7 @@ import { defaultKeyspace } from "../../server/state/catalog/catalog.ts";
 import { shownValue, type Failure, type Result } from "../../server/store/failure.ts";
 import { renderLine } from "../../server/store/format/terminal-text.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
+import { QueueRows } from "../transfer/queue-rows.ts";
 import type { SplitSource } from "./split-plan.ts";
 
 const searchMsMax = 60_000;
@@ -63,8 +64,12 @@ function firstWrite(
     const signal = AbortSignal.timeout(searchMsMax);
     for (const [at, shard] of shards.entries()) {
       const range = { since: revisions[at] ?? 0, until: newest[at] ?? 0 };
-      for await (const { type, key } of window.changes(shard, range, signal))
-        if (type !== "expire") return { key };
+      const deleted = new QueueRows();
+      for await (const { type, key, before } of window.changes(shard, range, signal)) {
+        // A watch of keys shows the move of a queue's data as its deletion.
+        const isOfQueue = type === "delete" && before !== null && deleted.queueOf(before) !== null;
+        if (type !== "expire" && !isOfQueue) return { key };
+      }
     }
     return { key: null };
   });

@@ -205,12 +205,15 @@ class Pass {
   readonly #options: RecordOptions;
   readonly #isPartial: boolean;
   readonly #streams: StreamReader;
+  /** The notes of this reader are dropped. */
+  readonly #skippedReader: EntryReader;
 
   constructor({ name, flags }: Input, options: RecordOptions, layout: ShardLayout | null) {
     this.#options = options;
     this.#isPartial = flags.partial === true;
     this.source = new TextSource(bytesOf(name), encodingOf(flags));
     this.reader = new EntryReader(readerOptions(flags, options));
+    this.#skippedReader = new EntryReader(readerOptions(flags, options));
     this.renames = renamesOf(flags);
     this.#streams = new StreamReader(options.names.prefix, this.renames);
     this.queues = new UnfitQueues(layout, this.renames);
@@ -247,9 +250,20 @@ class Pass {
     }
   }
 
+  /** A line before `--from-line` may have the state or the kept id that makes a later line the data of a queue. */
+  #skip(record: InputRecord | null): void {
+    if (record === null || this.renames.names.size === 0 || isStreamLine(record.fields)) return;
+    try {
+      const entry = this.#skippedReader.read(record);
+      if (entry !== null) this.renames.row(entry);
+    } catch (error) {
+      if (!(error instanceof InputProblem)) throw error;
+    }
+  }
+
   async *#records(): AsyncGenerator<InputRecord> {
     try {
-      const onSkipped = (record: InputRecord): void => void this.boundaries.read(record);
+      const onSkipped = (record: InputRecord): void => this.#skip(this.boundaries.read(record));
       yield* recordsOf(this.source, { ...this.#options, onSkipped });
     } catch (error) {
       if (!(error instanceof BrokenEnd)) throw error;

@@ -1,11 +1,9 @@
 /**
- * `--rename-queue OLD=NEW`: moves the keys of a queue and of its failed jobs, and redirects the outgoing jobs of objects. Other keys
+ * `--rename-queue OLD=NEW`: moves the data of a queue and of its failed jobs, and redirects the outgoing jobs of objects. Other keys
  * below the old name stay. The names within the rows of jobs follow the new names, and `--prefix` too.
- * Each row is judged alone, by the form of its key, so an import can continue at any line.
  */
 
 import { placeOfRecordKey } from "../../client/objects/call-rows.ts";
-import { progressType } from "../../client/wire/job-progress.ts";
 import { UsageError } from "../../node/process/exit.ts";
 import { decodeJson } from "../../server/base/json.ts";
 import { failedQueue, isOfQueue } from "../../server/domains/jobs/state/job-rows.ts";
@@ -15,9 +13,10 @@ import { withQueueRenamed } from "../../server/domains/streams/state/stream-owne
 import { shownValue } from "../../server/store/failure.ts";
 import { shellWord } from "../../server/store/format/shell-word.ts";
 import { queueNameProblem } from "../../server/store/format/transaction-json.ts";
-import { listed, type Exported } from "./entry.ts";
+import { listed } from "./entry.ts";
 import { isObject, type RecordFields } from "./record-fields.ts";
-import { jobIn, queueOfGate, queueOfPage } from "./jobs.ts";
+import { jobIn, queueOfPage } from "./jobs.ts";
+import { queueInName, QueueRows, type JudgedRow } from "./queue-rows.ts";
 
 const failedEnd = failedQueue("");
 
@@ -27,24 +26,10 @@ export const baseOfQueue = (queue: string): string =>
     ? baseOfQueue(queue.slice(0, -failedEnd.length))
     : queue;
 
-type RenamedRow = Pick<Exported, "key" | "value"> & {
-  readonly contentType?: string | null | undefined;
-};
-
-/** The queue in the key of a state, a value, a result, steps, progress, a pause, a limit or a receipt. Null for all other keys. */
-const queueOfRow = ({ key, contentType }: RenamedRow): string | null =>
-  (contentType === progressType ? /^(.+?)\/progress\//s.exec(key)?.[1] : null) ??
-  jobIn(key)?.queue ??
-  queueOfGate(key) ??
-  /^(.+)\/job\/[\w-]{1,64}(?:\.done|\.parent|\.result|\.steps\d{3})?$/s.exec(key)?.[1] ??
-  // Without its receipt, a job that is halfway between two shards would be added twice.
-  /^(.+)\/receipt\/[\da-f]{32}$/s.exec(key)?.[1] ??
-  null;
-
 const jsonBytes = (json: object): Uint8Array => new TextEncoder().encode(JSON.stringify(json));
 
 /** A job that has ended may have left its last state. */
-const isState = ({ key, value }: RenamedRow): boolean =>
+const isState = ({ key, value }: JudgedRow): boolean =>
   (jobIn(key) !== null || /\.(?:done|parent)$/.test(key)) && isJobState(value);
 
 /** `from` begins with the prefix. */
@@ -73,6 +58,7 @@ export class QueueRenames {
   readonly merged: Set<string> = new Set();
   readonly #used = new Set<string>();
   readonly #prefix: string;
+  readonly #rows = new QueueRows();
 
   /** `texts` are the values of the flag. The keys already begin with `prefix`, but the names in their values lack it. Throws a `UsageError`. */
   constructor(texts: readonly string[], prefix = "") {
@@ -127,13 +113,22 @@ export class QueueRenames {
     return failedQueue(this.queue(name.slice(0, -failedEnd.length)));
   }
 
-  row<T extends RenamedRow>(row: T): T {
+  /** Call it once for each key of the input, in its order (`queue-rows.ts`). */
+  row<T extends JudgedRow>(row: T): T {
     if (this.names.size === 0 && this.#prefix === "") return row;
     if (placeOfRecordKey(row.key)?.type === "outgoing") {
       const call = this.#redirected(decodeJson(row.value));
       return call === null ? row : { ...row, value: jsonBytes(call) };
     }
-    const from = queueOfRow(row);
+    return this.#moved(row, this.#rows.queueOf(row));
+  }
+
+  /** For a row that is known to be the data of a queue. */
+  data<T extends JudgedRow>(row: T): T {
+    return this.names.size === 0 && this.#prefix === "" ? row : this.#moved(row, queueInName(row));
+  }
+
+  #moved<T extends JudgedRow>(row: T, from: string | null): T {
     if (from === null) return row;
     const to = this.queue(from);
     const value = this.#valueOf(row, { from, to, prefix: this.#prefix });
@@ -141,7 +136,7 @@ export class QueueRenames {
   }
 
   /** It is the value of the row itself if it names nothing that moves. */
-  #valueOf(row: RenamedRow, move: QueueMove): Uint8Array {
+  #valueOf(row: JudgedRow, move: QueueMove): Uint8Array {
     if (queueOfPage(row) !== null)
       return withChildQueuesRenamed(row.value, (queue) => this.queue(this.#prefix + queue));
     if (!isState(row)) return row.value;

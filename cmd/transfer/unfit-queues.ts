@@ -14,6 +14,7 @@ import { renderLine } from "../../server/store/format/terminal-text.ts";
 import { listed, listedMax, type Exported } from "./entry.ts";
 import { fitsLayout, hasJobState, jobIn, partedJobText, queueOfGate, queueOfPage } from "./jobs.ts";
 import { baseOfQueue, type QueueRenames } from "./queue-renames.ts";
+import { isPartRow } from "./queue-rows.ts";
 
 export class UnfitQueues {
   readonly #layout: ShardLayout | null;
@@ -63,12 +64,12 @@ export class UnfitQueues {
 /** `valueKey` is the other key of a job, and null for a pause, a rate limit or steps. Null if the entry may be a plain key. */
 export function partOfQueue(entry: Exported): { queue: string; valueKey: string | null } | null {
   const owner = queueOfGate(entry.key) ?? queueOfPage(entry);
-  if (owner !== null) return { queue: owner, valueKey: null };
+  if (owner !== null && isPartRow(entry)) return { queue: owner, valueKey: null };
   const job = jobIn(entry.key);
   if (job !== null && hasJobState(entry))
     return { queue: job.queue, valueKey: jobValueKey(job.queue, job.id) };
   const [, queue, id = ""] = /^(.+)\/job\/([\w-]{1,64})\.done$/s.exec(entry.key) ?? [];
-  return queue !== undefined && hasJobState(entry)
+  return queue !== undefined && isPartRow(entry)
     ? { queue, valueKey: jobResultKey(queue, id) }
     : null;
 }

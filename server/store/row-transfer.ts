@@ -112,7 +112,7 @@ export interface Split {
   movedTo<T extends number>(shard: number, revision: T): T;
   /** The name after the renames that the user has asked for. */
   newName(name: string): string;
-  /** A key of users after these renames. Its value may have new names too. */
+  /** The data of a queue, at its address, after these renames. Its value may have new names too. */
   renamed<T extends Pick<Row, "key" | "value">>(row: T): T;
   /** Weighs and checks data that users reach through this key, although it is no key. It has `moreBytes` elsewhere. */
   addAddress(row: Row, moreBytes: number): void;

@@ -37,11 +37,13 @@ export function checkQueueRenames(tape: Tape): void {
     [outgoing, outgoing],
   ] as const) {
     const value = Buffer.from(key.endsWith(".steps000") ? `${content}\n` : content);
-    const moved = renames.row({ key, value });
+    const move = key === from + end ? "data" : "row";
+    const moved = renames[move]({ key, value });
     assert.is(moved.key, wanted);
     if (from.includes("=")) continue;
-    const back = new QueueRenames([`${to}=${from}`]).row(moved);
+    const back = new QueueRenames([`${to}=${from}`])[move](moved);
     assert.equal([back.key, Buffer.from(back.value).toString()], [key, value.toString()]);
   }
+  assert.is(renames.row({ key: from + end, value: Buffer.from("mine") }).key, from + end);
   assert.equal(renames.unused, []);
 }

@@ -1,7 +1,7 @@
 /** The kinds of rows of leases, locks and elections (`server/state/rows/hidden-rows.ts`). A lease follows its rows in a split. */
 
 import { defaultKeyspace } from "../../state/catalog/catalog.ts";
-import { noBytes, type Row } from "../../state/commands/row.ts";
+import { type Row } from "../../state/commands/row.ts";
 import {
   isHidden,
   leaseKey,
@@ -58,7 +58,7 @@ function shardsOfLease(lease: number, split: Split): readonly number[] {
 
 /** Null for a hidden row without an owner, such as a token, and for the report of an archiver or a standby. */
 function shardOfLeased(key: string, split: Split): number | null {
-  if (!isHidden(key)) return split.shardOf(split.renamed({ key, value: noBytes }).key);
+  if (!isHidden(key)) return split.shardOf(key);
   const owner = ownerOfRow(key);
   const isReport =
     split.keyspace === defaultKeyspace &&

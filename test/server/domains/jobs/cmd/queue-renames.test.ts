@@ -9,7 +9,7 @@ import { QueueRenames } from "../../../../../cmd/transfer/queue-renames.ts";
 
 /** Both names of a rename, and the key, begin with the prefix. */
 function moved(renames: QueueRenames, key: string, text: string, contentType?: string) {
-  const row = renames.row({ key, value: Buffer.from(text), contentType });
+  const row = renames.row({ key, value: Buffer.from(text), contentType, ttlMs: 1_000 });
   return [row.key, Buffer.from(row.value).toString()];
 }
 
@@ -56,6 +56,36 @@ test("the steps of a parent follow the queue of its children", () => {
 test("the progress of a job follows its queue, and a program's own key stays", () => {
   assert.is(moved(renamed(), "c/mail/progress/a/b", "1", progressType)[0], "post/progress/a/b");
   assert.is(moved(renamed(), "c/mail/progress/a", "1")[0], "c/mail/progress/a");
+});
+
+test("only the data of a queue moves, and no key that has such a name", () => {
+  const renames = new QueueRenames(["q=r"]);
+  const [state, lasting] = ['{"attempt":1,"keepResultMs":5}', { ttlMs: 1_000 }];
+  const rows = [
+    ["q", "due/00000000000001-7", "mine"],
+    ["r", "due/00000000000001-a", state],
+    ["q", "due/_limit", "500"],
+    ["r", "due/_paused", ""],
+    ["q", "failed/job/a", "mine"],
+    ["q", "job/7", "mine"],
+    ["q", "job/8.done", state],
+    ["q", "job/8.result", "mine", lasting],
+    ["q", "job/8.steps000", "mine"],
+    ["r", "job/a", "value"],
+    ["q", "job/b", "mine"],
+    ["r", "job/b.done", state, lasting],
+    ["r", "job/b.result", "result", lasting],
+    ["q", "job/c.result", "mine", lasting],
+    ["q", `receipt/${"0".repeat(32)}`, "mine"],
+    ["r", `receipt/${"1".repeat(32)}`, '"done"'],
+  ] as const;
+  assert.equal(
+    rows.map(
+      ([, end, text, more]) =>
+        renames.row({ key: `q/${end}`, value: Buffer.from(text), ...more }).key,
+    ),
+    rows.map(([queue, end]) => `${queue}/${end}`),
+  );
 });
 
 test.run();

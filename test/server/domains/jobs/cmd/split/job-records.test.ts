@@ -55,4 +55,28 @@ scopedTest("a renamed queue keeps its records, and its kept ids lead to them", a
   assert.equal(found, [["a/b/x"]]);
 });
 
+scopedTest("a rename moves results, and leaves the keys that look like jobs", async (scope) => {
+  const shard = new SourceShard();
+  const content = { value: utf8Bytes("v"), contentType: null };
+  for (const [id, more] of [
+    ["kept", { keepResultMs: 1e9 }],
+    ["free", { attempt: 2 }],
+  ] as const) {
+    const job = { queue: "mail", token: jobToken(1, id) };
+    const state = jobStateBytes({ attempt: 1, isTaken: true, ...more });
+    shard.run(written({ op: "putJob", ...job, state, ...content }));
+    shard.run(written({ op: "finishJob", ...job, result: content }));
+  }
+  const own = ["bill/due/_limit", "mail/job/7", "mail/job/8.result", "mail/job/free"];
+  for (const key of own) shard.run(written({ op: "put", key, ...content }));
+  const plan = { shards: 2, renameQueue: ["mail=a/b"] };
+  const { paths, report } = await splitFiles(scope, [shard.backUp(scope)], plan);
+  assert.equal(report.problems, []);
+  const keys = [...own, partKeyOf("a/b/job/kept.result")];
+  const found = paths.flatMap((path) =>
+    machineFrom(scope, path).readRows((rows) => keys.filter((key) => rows.get(key) !== null)),
+  );
+  assert.equal(found.toSorted(), keys.toSorted());
+});
+
 test.run();
