@@ -1,6 +1,7 @@
 /** `migrateAll` of a typed store. Each repair is an `update`, so it keeps other writes, the deadline and the lease of its key. */
 
 import { migrateEach } from "../keys/migration.ts";
+import { withOnlyKeys } from "../keys/only-keys.ts";
 import type { ChangeOf } from "../keys/update.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { optionsAtCall, type CallOptions } from "../requests/options.ts";
@@ -63,7 +64,7 @@ export function migrateValues<T>(
 
   const listed = { ...call, ...(after !== undefined && { after: prefix + after }) };
   return migrateEach({
-    entries: coveredEntries((page) => keys.list(page), definition, listed),
+    entries: coveredEntries((page) => keys.list(withOnlyKeys(page)), definition, listed),
     prefix,
     togetherMax: keysTogetherMax,
     skipAdvice: "to skip the key, pass it without the prefix as `after`",

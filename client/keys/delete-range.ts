@@ -3,6 +3,7 @@
 import { deleteListed, type DeletionPort } from "./delete-listed.ts";
 import { isSet } from "../requests/option-checks.ts";
 import { selectingNames } from "../requests/option-names.ts";
+import { withOnlyKeys } from "./only-keys.ts";
 import { pagesOf } from "./listing.ts";
 import type { RawRequest } from "../requests/call.ts";
 import type { DeleteRangeOptions, ListOptions } from "../requests/options.ts";
@@ -68,7 +69,11 @@ async function deleteOnce(
     throw badArgument(detail, "queues", { outcome: "not_applied" });
   }
   const given = Object.fromEntries(names.map((name) => [name, selection[name]]));
-  return deleteListed(port, { ...listed, ...given, limit }, { signal });
+  return deleteListed(
+    port,
+    { ...(queues === "keep" ? withOnlyKeys(listed) : listed), ...given, limit },
+    { signal },
+  );
 }
 
 async function deleteInBounds(

@@ -1,11 +1,11 @@
 /**
  * Writes to the keys `.` and `..`. URL parsers remove them from the end of a path, even if they are escaped, so
- * the client uses transactions.
+ * the client uses transactions. So does the deletion of a typed store that must keep queues (`only-keys.ts`).
  */
 
 import type { Matches } from "../requests/request-parts.ts";
 import type { Condition, Operation, Transaction, TransactionResult } from "./transaction.ts";
-import type { DeleteOptions } from "../requests/options.ts";
+import type { DeleteOptions, WriteCallOptions } from "../requests/options.ts";
 import { KvError } from "../values/error.ts";
 
 export const isDotKey = (key: string): boolean => key === "." || key === "..";
@@ -14,6 +14,7 @@ export async function writeDotKey(
   transaction: Transaction,
   operations: readonly (Operation & { readonly key: string })[],
   options: DeleteOptions,
+  call: WriteCallOptions = options,
 ): Promise<TransactionResult> {
   const key = operations[0]?.key ?? ".";
   const conditions = conditionsOf(key, options);
@@ -21,7 +22,7 @@ export async function writeDotKey(
     .when(...conditions)
     .do(...operations)
     .otherwise({ op: "get", key })
-    .commit(options);
+    .commit(call);
   if (answer.succeeded) return answer;
   const [found] = answer.results;
   const revision = found?.op === "get" ? (found.entry?.revision ?? 0) : 0;

@@ -201,7 +201,8 @@ type Committed<Then extends Names, Else extends Names, Conditional, E> = Conditi
 export interface TransactionView<V, E> {
   readonly condition: (condition: Condition<V>) => Condition;
   readonly operation: (operation: Operation<V>) => Operation;
-  readonly entry: (entry: Entry) => E;
+  /** Undefined leaves the entry out. */
+  readonly entry: (entry: Entry) => E | undefined;
   /** The name of the keyspace, for errors and for `and`. */
   readonly keyspace?: string;
   /** An object that only the clients of one `connect` share. `and` compares it. */
@@ -432,7 +433,7 @@ export class Transaction<
 function viewed(result: AnyResult, entry: StoredOperation["entry"]): AnyResult<unknown> {
   switch (result.op) {
     case "range":
-      return { ...result, entries: result.entries.map(entry) };
+      return { ...result, entries: result.entries.map(entry).filter((each) => each !== undefined) };
     case "get":
     case "touch":
       return { ...result, entry: result.entry === undefined ? undefined : entry(result.entry) };

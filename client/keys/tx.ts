@@ -1,5 +1,6 @@
 /** The argument of a transaction's function. It reads through `tx-reads.ts`, and collects the writes for the commit. */
 
+import { withOnlyKeys } from "./only-keys.ts";
 import type { OutputOptions } from "../requests/new-job.ts";
 import type { AddOptions, GroupOptions, JobId } from "../wire/job-options.ts";
 import { checkOptions } from "../requests/option-checks.ts";
@@ -31,6 +32,8 @@ export interface TxStore<T> {
   readonly keyOf: (key: string) => string;
   /** Throws `undecodable`. */
   readonly decode: (key: string, bytes: Uint8Array) => T;
+  /** Undefined if the entry is the data of a queue. */
+  readonly ifKey: (entry: Entry) => Entry | undefined | Promise<Entry | undefined>;
   /** The fields of a put that replaces `old`. That is undefined unless the function has read it, and "none" if it has deleted it. */
   putOf(key: string, value: T, old: Entry | "none" | undefined): { value: Uint8Array };
   readonly txn: OfClient;
@@ -111,7 +114,7 @@ export class Tx {
   /** Resolves to the value, or to undefined. It sees the puts and deletes of this transaction. */
   get<T>(store: StoreInTx<T>, key: string): Promise<T | undefined> {
     return this.#run.reading(async (read) => {
-      const { keyOf, decode } = this.#storeOf(store);
+      const { keyOf, decode, ifKey } = this.#storeOf(store);
       const whole = keyOf(key);
       const { writes, overwrites } = this.#run;
       overwrites.noteRead(read, whole, writes);
@@ -120,7 +123,9 @@ export class Tx {
       if (own?.op === "put") return decode(whole, bytesOf(own.value));
       if (own !== undefined)
         throw wrongUse(`\`get\` cannot show the result of \`${own.op}\`; read before you write`);
-      const entry = await this.#run.reads.get(whole);
+      const found = await this.#run.reads.get(whole);
+      const shown = found && ifKey(found);
+      const entry = shown instanceof Promise ? await shown : shown;
       return entry && decode(whole, entry.value);
     });
   }
@@ -180,7 +185,9 @@ export class Tx {
   }
 
   delete<T>(store: StoreInTx<T>, key: string): void {
-    this.#run.adding((txn) => txn.do({ op: "delete", key: this.#storeOf(store).keyOf(key) }));
+    this.#run.adding((txn) =>
+      txn.do(withOnlyKeys({ op: "delete", key: this.#storeOf(store).keyOf(key) } as const)),
+    );
   }
 
   /** Adds a job. It counts as two operations. */

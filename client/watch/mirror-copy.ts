@@ -9,6 +9,8 @@ import { compareAsNodes } from "../wire/key-order.ts";
 export interface MirrorView<E> {
   readonly keyOf: (key: string) => string;
   readonly itemOf: (entry: Entry) => E;
+  /** Whether the mirror leaves the entry out. Default: false. */
+  readonly omits?: (entry: Entry) => boolean;
 }
 
 /** `entry` is undefined if the key was deleted or has expired. `prev` is the entry that the mirror had before. */
@@ -64,6 +66,8 @@ export class MirrorCopy<E> {
 
   /** Takes the changes of one revision, all or none. Throws `too_large` if the copy would be too large. */
   apply(steps: readonly Step[]): MirrorChange<E>[] {
+    const { omits } = this.#view;
+    if (omits) steps = steps.filter(({ entry }) => entry === undefined || !omits(entry));
     this.#checkSize(steps);
     return steps.flatMap((step) => this.#take(step) ?? []);
   }

@@ -94,6 +94,8 @@ export interface ListRowsOptions extends ReadOptions, RowSelection {
   readonly keysOnly?: boolean;
   /** Also lists every address in the range (`server/state/declared/view.ts`), as an export needs them. Only without `reverse`. */
   readonly withAddresses?: boolean;
+  /** Lists no address, even if the range names some. */
+  readonly onlyKeys?: boolean;
   /** Keys that contain this text after `prefix` are grouped. Each group is one of `prefixes`. */
   readonly delimiter?: string;
   /**
@@ -110,6 +112,8 @@ export interface CountOptions extends ReadOptions, RowSelection {
   readonly withAddresses?: boolean;
   /** Counts the addresses that a view shows in the range, and no other keys. Only without `revision`. */
   readonly onlyAddresses?: boolean;
+  /** Counts no address, even if the range names some. */
+  readonly onlyKeys?: boolean;
   /** `next` of the part before. */
   readonly from?: string;
 }

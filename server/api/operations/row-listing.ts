@@ -153,7 +153,8 @@ export async function rowsAnswer(
 ): Promise<OperationAnswer | Failure> {
   const { limit, keys = false, reverse = false, delimiter, selection, cursor } = values;
   const signal = requester.disconnectSignal();
-  const read = { ...selection, ...readOptionsIn(values), signal };
+  const shown = values.jobs === false && { onlyKeys: true };
+  const read = { ...selection, ...readOptionsIn(values), ...shown, signal };
   if (values.count === true) return countAnswer(store, read, values);
   if (values.partial !== undefined)
     return badRequest("`partial` has no effect without `count`; remove it", "partial");

@@ -235,7 +235,8 @@ export const jobRejections: Rejections<"jobs"> = {
   keyOfJob: {
     code: 44,
     field: "key",
-    text: (name) => `an unfinished job needs the name ${name}; use another key, or cancel the job`,
+    text: (name) =>
+      `a queue uses the name ${name} for its own data; use another key, or another queue`,
   },
   stepsFull: {
     code: 15,

@@ -98,13 +98,14 @@ export class RangeReads {
   async list(options: ListRowsOptions): Promise<ListAnswer> {
     const { limits } = this.#options;
     const { after = null, limit = limits.listRowsDefault, delimiter, prefix = "" } = options;
+    const { onlyKeys } = options;
     const { keysOnly = false, reverse = false, withAddresses = false, signal, earlyEnd } = options;
     const invalid = this.#invalidLimit(limit);
     if (invalid !== null) return invalid;
     const bytesMax = Math.min(limits.listBytesMax, options.bytesMax ?? Infinity);
     const groups = delimiter === undefined ? null : { prefix, delimiter };
     const shape = { after, reverse, limit, keysOnly, bytesMax, groups, withAddresses };
-    const query = { type: "list", range: rangeOf(options), ...shape } as const;
+    const query = { type: "list", range: rangeOf(options), onlyKeys, ...shape } as const;
     if (earlyEnd === undefined && isIndirect(query)) return this.#firstPageWithRows(options);
     return this.#inSlot(
       options,
@@ -298,7 +299,7 @@ export class RangeReads {
   async #count(options: CountOptions, local: ReadOptions): Promise<CountAnswer> {
     const { countRowsMax: limit, listGoneMax: goneMax } = this.#options.limits;
     let range: KeyRange | null = rangeOf(options);
-    const { from = range.start, withAddresses = false, onlyAddresses = false } = options;
+    const { from = range.start, withAddresses = false, onlyAddresses = false, onlyKeys } = options;
     if (compareKeys(from, range.start) > 0) range = { ...range, start: from };
     let first: (ReadMeta & { readonly revision: Index }) | null = null;
     let count = 0;
@@ -306,7 +307,7 @@ export class RangeReads {
     for (let slices = 1; range !== null; slices++) {
       const level: ReadOptions = first === null ? local : sliceOptionsOf(options);
       const answer = await this.#runSlice(
-        { type: "count", range, limit, goneMax, withAddresses, onlyAddresses, ...hiding },
+        { type: "count", range, limit, goneMax, withAddresses, onlyAddresses, onlyKeys, ...hiding },
         level,
       );
       if (!answer.ok) return answer;

@@ -193,6 +193,8 @@ export interface ListQuery {
   readonly groups: { readonly prefix: string; readonly delimiter: string } | null;
   /** Also return every address in the range (`server/state/declared/view.ts`). Only without `reverse`. */
   readonly withAddresses?: boolean;
+  /** Return no address, even if the range names some. */
+  readonly onlyKeys?: boolean | undefined;
   /** See `ScanOptions`. Only without `groups`. */
   readonly indexOnly?: boolean;
   /** Hide the rows whose date is before this time of day. Default: hide none. */
@@ -209,6 +211,8 @@ export interface CountQuery {
   readonly withAddresses?: boolean;
   /** Count the addresses that a view shows in the range, and no other keys. */
   readonly onlyAddresses?: boolean;
+  /** Count no address, even if the range names some. */
+  readonly onlyKeys?: boolean | undefined;
   /** Stop after counting this many rows. */
   readonly limit: number;
   /** Hide the rows whose date is before this time of day. Default: hide none. */

@@ -21,6 +21,7 @@ export const jobReads: View = {
   concerns(query) {
     if (query.type === "get") return mayBeOfJob(query.key) || isAddress(query.key);
     if (query.type !== "list" && query.type !== "count") return query.type === "transaction";
+    if (query.onlyKeys === true) return false;
     if (query.withAddresses === true || (query.type === "count" && query.onlyAddresses === true))
       return true;
     const { range } = query;

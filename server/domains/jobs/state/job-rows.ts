@@ -319,7 +319,7 @@ export const valueKeyOfJob = (queue: string, token: string): string =>
 
 /** The keys by which a repeated import knows the jobs that it has added (`cmd/transfer/receipts.ts`). */
 export const receiptPrefix = (queue: string): string => `${queue}/imported/`;
-export const receiptType = "application/x-kv-import-receipt";
+export { receiptType } from "../../../../client/wire/queue-data.ts";
 
 /** The queue that gets the failed jobs of `queue`. */
 export const failedQueue = (queue: string): string => `${queue}/failed`;

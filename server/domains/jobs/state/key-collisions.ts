@@ -5,13 +5,15 @@
  * | reason | the write |
  * |---|---|
  * | `keyInTheWay` | adds a job, or stores progress, that would hide or replace a key of a user |
- * | `keyOfJob` | stores a key of a user at an address that an unfinished job has, or will need |
+ * | `keyOfJob` | stores a key of a user at an address that an unfinished job or a kept id has, or will need. Or it changes a part as only a key may change |
  * | `stepsInUse` | deletes or damages the steps of an unfinished job, which would then repeat them |
  */
 
+import { Buffer } from "node:buffer";
+import { pendingMsIn } from "../../../../client/wire/pending-result.ts";
 import { progressType } from "../../../../client/wire/job-progress.ts";
 import { rejected, type Failed } from "../../../state/commands/failed.ts";
-import type { TransactionOperation } from "../../../state/commands/transaction.ts";
+import type { PutOperation, TransactionOperation } from "../../../state/commands/transaction.ts";
 import type { CheckedWrite } from "../../../state/keys/log-operation.ts";
 import type { Rows } from "../../../state/rows/rows.ts";
 import { jobsIn } from "./job-access.ts";
@@ -21,12 +23,14 @@ import {
   jobDoneKey,
   jobOfKey,
   jobOfValueKey,
+  jobParentKey,
   jobResultKey,
   jobValueKey,
   mayBeOfJob,
   originOfFailed,
   valueKeyOfJob,
 } from "./job-rows.ts";
+import { jobStateIn } from "./job-state.ts";
 import { isAddress, isPart, jobOfAddress, partAt, partKeyOf } from "./part-addresses.ts";
 import { pageKey, pageOfKey } from "./step-pages.ts";
 
@@ -85,12 +89,15 @@ export function collisionOf(operation: TransactionOperation, write: CheckedWrite
       const endsJob = write.operations.some(
         (each) => each.op === "delete" && each.key === valueKey,
       );
-      return job === null || endsJob ? null : rejected("stepsInUse", operation.key);
+      if (job !== null && !endsJob) return rejected("stepsInUse", operation.key);
+      const isOfPart = operation.op !== "delete" && hasPart(rows, operation.key);
+      return isOfPart ? rejected("keyOfJob", operation.key) : null;
     }
     case "put": {
       const { key, contentType } = operation;
       if (contentType === progressType && isPart(rows, operation) && isKeyOfUser(rows, key))
         return rejected("keyInTheWay", key);
+      if (damagesPart(operation, write)) return rejected("keyOfJob", key);
       // A page with a deadline would vanish before its job.
       const isLasting = (operation.ttlMs ?? operation.expiresAtMs) === undefined;
       return isLasting && pageOfKey(key) && isPart(rows, operation) ? null : takenKey(key, write);
@@ -99,10 +106,47 @@ export function collisionOf(operation: TransactionOperation, write: CheckedWrite
     case "incr":
     case "max":
     case "min":
+      if (hasPart(rows, operation.key) || isFreeResult(rows, operation.key))
+        return rejected("keyOfJob", operation.key);
       return takenKey(operation.key, write);
     default:
       return null;
   }
+}
+
+const hasPart = (rows: Rows, key: string): boolean => isAddress(key) && partAt(rows, key) !== null;
+
+/** Whether a key with this name would be read as the result of a job that has returned nothing. */
+function isFreeResult(rows: Rows, key: string): boolean {
+  const job = key.endsWith(".result") ? jobOfAddress(key) : null;
+  const done = job && partAt(rows, jobDoneKey(job.queue, job.id));
+  return Boolean(done && jobStateIn(done.value).keepResultMs) && rows.revisions(key) === null;
+}
+
+function damagesPart(put: PutOperation, write: CheckedWrite): boolean {
+  const [{ key }, { rows }] = [put, write];
+  if (!isAddress(key)) return false;
+  const part = partAt(rows, key);
+  if (part === null && !isFreeResult(rows, key)) return false;
+  // The test of a part only asks whether there is a deadline.
+  const expiresMs = put.keepsDeadline ? part?.expiresMs : (put.ttlMs ?? put.expiresAtMs);
+  if (!isPart(rows, { ...put, expiresMs })) return true;
+  const job = part && jobOfAddress(key);
+  if (part === null || job?.suffix !== "result") return false;
+  const isLateResult =
+    pendingMsIn(part.contentType) !== null &&
+    write.conditions.some((each) => each.kind === "value" && each.key === key);
+  return !isLateResult && Buffer.compare(part.value, put.value) !== 0 && !isImport(job, write);
+}
+
+/** An import that replaces a result has replaced the last state of its job before. */
+function isImport({ queue, id }: NamedJob, { rows, operations }: CheckedWrite): boolean {
+  const revisionOf = (key: string): number => rows.revisions(key)?.revision ?? 0;
+  return [jobDoneKey(queue, id), jobParentKey(queue, id)].some(
+    (key) =>
+      revisionOf(key) > revisionOf(jobResultKey(queue, id)) ||
+      operations.some((each) => each.op === "put" && each.key === key),
+  );
 }
 
 function takenKey(key: string, write: CheckedWrite): Failed | null {
@@ -127,6 +171,8 @@ function isValueOfJob(named: NamedJob, { rows, conditions, operations }: Checked
   return (
     unfinishedJob(rows, named) !== null ||
     (origin !== null && jobsIn(rows).find(origin, id) !== null) ||
+    ([queue, origin].some((each) => each !== null && hasPart(rows, jobDoneKey(each, id))) &&
+      rows.revisions(key) === null) ||
     operations.some((each) => each.op === "putJob" && valueKeyOfJob(each.queue, each.token) === key)
   );
 }

@@ -8,6 +8,7 @@ import { listsJobs } from "../state/job-reads.ts";
 import { PartReader } from "../state/queue-parts.ts";
 
 export const pastJobs: PastView = (stored, query, { newest, revision }) => {
+  if ("onlyKeys" in query && query.onlyKeys === true) return stored;
   const past = new PartReader(stored);
   if (!listsJobs(query)) return past;
   return new JobListing(past, (queue) => {

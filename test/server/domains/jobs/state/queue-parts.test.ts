@@ -155,7 +155,12 @@ class Comparison {
   }
 
   #putKeysOfUser(): void {
-    const puts = ofUser.filter(() => this.#random.below(3) === 0);
+    const has = (name: string): boolean => this.#plain.stored.has(`q/job/ended.${name}`);
+    // A new key with this name would be read as the result, so it is rejected.
+    const isTaken = this.#hasFeature && has("done") && !has("result");
+    const puts = ofUser
+      .filter(() => this.#random.below(3) === 0)
+      .filter(({ key }) => !isTaken || key !== "q/job/ended.result");
     this.#step(transactionWith([], ...puts));
     for (const { key } of puts) this.#userKeys.add(key);
   }
