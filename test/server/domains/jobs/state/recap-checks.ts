@@ -36,7 +36,7 @@ export const recapsIn = (rows: Iterable<Row>): StoredRecap[] =>
     .flatMap((row) => sheetIn(row).recaps.map((recap) => ({ ...recap, ...placeOfSheet(row.key) })));
 
 /** Throws unless the heads follow from the sheets, slices are due for each queue above its bound, and each sheet has a deadline. */
-export function checkRecaps(stored: ReadonlyMap<string, Row>): void {
+export function checkRecaps(stored: ReadonlyMap<string, Row>, { isRenamed = false } = {}): void {
   const [sums, heads] = [new Map<string, number>(), new Map<string, number>()];
   for (const row of stored.values()) {
     const { key } = row;
@@ -50,7 +50,8 @@ export function checkRecaps(stored: ReadonlyMap<string, Row>): void {
     if (!key.startsWith(sheetPrefix)) continue;
     const [{ queue }, { latestMs, recaps }] = [placeOfSheet(key), sheetIn(row)];
     sums.set(queue, (sums.get(queue) ?? 0) + bytesOfSheet(key));
-    assert.equal(bytesOfSheet(key), storedBytes(queue, row.value));
+    // A split keeps the size that a sheet had under the former name of its queue.
+    if (!isRenamed) assert.equal(bytesOfSheet(key), storedBytes(queue, row.value));
     assert.ok(row.expiresMs !== undefined && recaps.length > 0);
     assert.ok(recaps.every(({ endedMs }) => endedMs <= latestMs));
   }

@@ -42,7 +42,7 @@ scopedTest("a renamed queue keeps its records, and its kept ids lead to them", a
       const rowsBelow = (prefix: string) => [
         ...rows.scan(prefixRange(prefix), { reverse: false, keysOnly: false }),
       ];
-      checkRecaps(new Map(rowsBelow("\0ended").map((row) => [row.key, row])));
+      checkRecaps(new Map(rowsBelow("\0ended").map((row) => [row.key, row])), { isRenamed: true });
       return rowsBelow(sheetsOf("a/b")).flatMap((row) => {
         assert.is(
           placeOfSheet(row.key).revision,
