@@ -68,10 +68,11 @@ interface BullMq {
 }
 
 const warmUpSeconds = 1;
-const name = "bench";
 const data = { text: "x".repeat(100) };
 const given = JSON.parse(process.argv[2] ?? "") as JobLoad;
 const { concurrency, ports, access } = given;
+/** The kept jobs and their setting must not concern the other cases. */
+const name = given.keepsAll === true ? "kept" : "bench";
 
 async function kvQueue(): Promise<MeasuredQueue> {
   const { connect } = await loadLibrary(given.client);
