@@ -103,7 +103,8 @@ export const jobRows: readonly RowKind[] = [
   },
   { ...ofLookups, prefix: takenIndexPrefix, split: withJob },
   { ...ofLookups, prefix: jobGroupPrefix, split: withState(() => jobGroupLanes) },
-  { ...ofLookups, prefix: orphansPrefix, split: asOrphans },
+  // An export asks whether such a row existed at its revision (`store/past-jobs.ts`).
+  { owner: null, export: "derived", prefix: orphansPrefix, split: asOrphans },
   { ...ofLookups, prefix: stepsIndexPrefix, split: withQueue },
 ];
 

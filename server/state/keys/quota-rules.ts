@@ -73,8 +73,8 @@ export interface QuotaRules {
   readonly contentBytes?: (row: SizedRow) => number | null;
   /** The growth of the rows that the domain derives from these changes. */
   readonly derivedBytes?: (rows: RowReader, changes: ChangedRows) => number;
-  /** The bytes that the slices of the domain remove when space is short (`SliceKind.isOnlyForSpace`). They cause no rejection at a quota. */
-  readonly sheddableBytes?: (rows: RowReader) => number;
+  /** The bytes that the slices of the domain remove when space is short (`SliceKind.isOnlyForSpace`). They cause no rejection at a quota. The count may stop at `enough`. */
+  readonly sheddableBytes?: (rows: RowReader, enough: number) => number;
   readonly trialLayer?: (rows: Rows, rules: Rules) => TrialLayer;
 }
 

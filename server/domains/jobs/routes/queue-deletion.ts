@@ -32,6 +32,8 @@ import { pageOfKey } from "../state/step-pages.ts";
 import { isPart, jobOfAddress, partAt, partPrefix, partRangeOf } from "../state/part-addresses.ts";
 import { addressOf } from "../../../state/rows/addressed-rows.ts";
 import { afterKey } from "../../../state/commands/key-range.ts";
+import { queueListKey } from "../state/job-table.ts";
+import { recapHeadPrefix } from "../state/sheet-codec.ts";
 import { local } from "../store/queue-lanes.ts";
 import { eraseRecaps } from "../store/recap-erasure.ts";
 
@@ -40,6 +42,8 @@ interface Part {
   readonly listing?: Pick<ListRowsOptions, "keysOnly" | "withAddresses" | "reverse">;
   /** The keys to delete for a listed row. A program may have put other keys there. Default: `keysOfJobs`. */
   readonly keysOf?: (row: Row) => string[];
+  /** Whether the keys end in an id of a program, which may look like the folder of another queue. */
+  readonly hasOwnIds?: true;
 }
 
 /** A job may move, but the key of its value does not. So values come first, and the pause and the limits hold until the jobs are gone. */
@@ -51,6 +55,8 @@ const partsOf = (name: string): Part[] =>
       // The end of a job with progress may add a row to the next part (`../state/left-progress.ts`).
       {
         prefix: progressPrefix(queue),
+        listing: { withAddresses: true },
+        hasOwnIds: true,
         keysOf: ({ key, contentType }) => (contentType === progressType ? [key] : []),
       },
       {
@@ -138,6 +144,24 @@ async function keysOfJobs(
   );
 }
 
+/** `q/progress/a/progress/b` is of the queue `q/progress/a` if that has jobs or records, and else of the job `a/progress/b` of `q`. */
+async function withoutInnerQueues(
+  replica: JobReplica,
+  prefix: string,
+  keys: readonly string[],
+): Promise<string[] | Failure> {
+  const innerQueues = (key: string): string[] =>
+    Array.from(key.matchAll(/(?=\/progress\/)/g), ({ index }) => key.slice(0, index)).filter(
+      (queue) => queue.length >= prefix.length,
+    );
+  const queues = [...new Set(keys.flatMap(innerQueues))];
+  const signs = queues.flatMap((queue) => [queueListKey(queue), recapHeadPrefix + queue]);
+  const rows = await localRows(replica, signs);
+  if ("ok" in rows) return rows;
+  const existing = new Set(queues.filter((_, at) => rows[2 * at] ?? rows[2 * at + 1]));
+  return keys.filter((key) => !innerQueues(key).some((queue) => existing.has(queue)));
+}
+
 /** Maximum number of entries with which one request erases recaps. */
 const erasuresMax = 8;
 
@@ -176,7 +200,7 @@ export const deleteQueue = operation({
     const keys: string[] = [];
     const ofSchedules = new Set<string>();
     let [next, listedAt]: [string | undefined, number] = [undefined, 0];
-    for (const { prefix, listing, keysOf } of parts.slice(first)) {
+    for (const { prefix, listing, keysOf, hasOwnIds } of parts.slice(first)) {
       // A state needs two operations, and only its value tells that it is one.
       const room = operationsMax - keys.length;
       const limit = keysOf === undefined ? room - 1 : Math.floor(room / 2);
@@ -188,9 +212,11 @@ export const deleteQueue = operation({
       const values = await tokensByValueKey(node.replica, prefix, page.rows);
       if ("ok" in values) return notApplied(values);
       for (const [key, token] of values) if (token.startsWith(scheduleLane)) ofSchedules.add(key);
-      const own = keysOf
+      const found = keysOf
         ? page.rows.flatMap(keysOf)
         : await keysOfJobs(node.replica, { prefix, rows: page.rows }, values);
+      if ("ok" in found) return notApplied(found);
+      const own = hasOwnIds ? await withoutInnerQueues(node.replica, prefix, found) : found;
       if ("ok" in own) return notApplied(own);
       keys.push(...own);
       [next, listedAt] = [page.more ? (page.last ?? undefined) : undefined, page.revision];

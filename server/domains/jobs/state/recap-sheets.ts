@@ -209,9 +209,15 @@ function firstHeads(rows: RowReader): Row[] {
   return heads;
 }
 
-/** At least this many bytes become free if slices run `shedRecaps`. */
-export const sheddableBytes = (rows: RowReader): number =>
-  firstHeads(rows).reduce((bytes, row) => bytes + recapHeadIn(row).bytes, 0);
+/** At least this many bytes become free if slices run `shedRecaps`. Beyond the queues of one slice, it counts only up to `enough`. */
+export function sheddableBytes(rows: RowReader, enough = 0): number {
+  let [bytes, count] = [0, 0];
+  for (const row of rows.scan(prefixRange(recapHeadPrefix), { reverse: false, keysOnly: false })) {
+    bytes += recapHeadIn(row).bytes;
+    if (++count >= shedQueuesMax && bytes >= enough) break;
+  }
+  return bytes;
+}
 
 /** A slice while space is short. The largest queues lose a share of their recaps, and the leader then measures again. */
 export function shedRecaps(scope: SheetScope): void {

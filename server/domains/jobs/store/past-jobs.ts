@@ -5,6 +5,7 @@ import { badRequest, shownValue, type Failure } from "../../../store/failure.ts"
 import { areJobsKnownAt } from "../state/job-history.ts";
 import { JobListing } from "../state/job-listing.ts";
 import { listsJobs } from "../state/job-reads.ts";
+import { hasOrphans } from "../state/orphans.ts";
 import { PartReader } from "../state/queue-parts.ts";
 
 export const pastJobs: PastView = (stored, query, { newest, revision }) => {
@@ -12,10 +13,19 @@ export const pastJobs: PastView = (stored, query, { newest, revision }) => {
   const past = new PartReader(stored);
   if (!listsJobs(query)) return past;
   return new JobListing(past, (queue) => {
+    // Any queue may have descendants of the jobs that such a row names.
+    if (hasOrphans(past)) throw new PastUnknown(stillCancelling(revision));
     if (!areJobsKnownAt(newest, queue, revision))
       throw new PastUnknown(unknownJobs(queue, revision));
   });
 };
+
+const stillCancelling = (revision: number): Failure =>
+  badRequest(
+    `at revision ${revision} the nodes were still cancelling the descendants of a job, and an import would run them; ` +
+      "wait a moment; export again from the start",
+    "jobs",
+  );
 
 const unknownJobs = (queue: string, revision: number): Failure =>
   badRequest(

@@ -26,8 +26,8 @@ const reserveBytesMin = 4 << 20;
 
 export class Quota {
   readonly #options: QuotaOptions;
-  /** The last result of `weigh`, and the applied index at that time. */
-  #sheddable = { bytes: 0, index: -1 };
+  /** The last result of `weigh`, and the applied index and the size of the data at that time. */
+  #sheddable = { bytes: 0, index: -1, dataBytes: 0 };
 
   constructor(options: QuotaOptions) {
     this.#options = options;
@@ -46,11 +46,18 @@ export class Quota {
   /** Updates `shortage`. It reads rows, so only the loop of the replica may call it. */
   weigh(): void {
     const { machine } = this.#options;
-    if (!this.isExceeded || this.#sheddable.index === machine.applied.appliedIndex) return;
+    if (!this.isExceeded) return;
+    const [index, { dataBytes }] = [machine.applied.appliedIndex, machine];
+    if (this.#sheddable.index === index && this.#sheddable.dataBytes === dataBytes) return;
+    // The margin covers growth until the next call.
+    const enough = 2 * (dataBytes - (this.bytes ?? 0));
     const bytes = machine.readRows((rows) =>
-      quotaRules().reduce((sum, { sheddableBytes }) => sum + (sheddableBytes?.(rows) ?? 0), 0),
+      quotaRules().reduce(
+        (sum, { sheddableBytes }) => sum + (sheddableBytes?.(rows, enough) ?? 0),
+        0,
+      ),
     );
-    this.#sheddable = { bytes, index: machine.applied.appliedIndex };
+    this.#sheddable = { bytes, index, dataBytes };
   }
 
   /** Null unless the data that must stay is larger than the quota. */

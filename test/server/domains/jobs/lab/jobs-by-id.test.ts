@@ -4,6 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import * as v from "valibot";
 import { json, text, type Tx } from "../../../../../client/client.ts";
+import { ExportPages } from "../../../../../cmd/transfer/export-pages.ts";
 import type { Lab } from "../../../../../lab/simulate.ts";
 import { Quota } from "../../../../../server/replica/loop/space/quota.ts";
 import { rejection } from "../../../../lab/relayed-client.ts";
@@ -130,6 +131,27 @@ story(
   },
   3,
 );
+
+story("no export has descendants that the nodes are about to cancel", async (lab) => {
+  await addTree(lab);
+  await lab.kv.request({ method: "POST", path: "/v1/job-history" });
+  const { revision } = await lab.kv.jobs("q").cancelling("j").commit();
+  await until(lab, () => isTreeGone(lab));
+  const listAt = (at: number) =>
+    lab.kv.request({ method: "GET", path: `/v1/kv?jobs=true&prefix=leaves/&revision=${at}` });
+  for (const at of [revision - 1, (await lab.kv.put("later", "")).revision]) await listAt(at);
+  assert.match((await rejection(listAt(revision))).message, "still cancelling");
+});
+
+test("an export checks a first page with jobs at its revision", async () => {
+  const list = async ({ revision }: { revision?: number }) =>
+    revision === 7
+      ? { ok: false, code: "bad_request", detail: "still cancelling" }
+      : { ok: true, revision: 7, rows: [{ key: "q/job/j" }] };
+  const source = { hasHistory: true, prefix: "", withJobs: true, revision: undefined };
+  const page = new ExportPages({ ...source, store: { list } as never }).pageAfter(null);
+  assert.match(await page.then(() => "exported", String), "still cancelling");
+});
 
 story("a cancellation that does not commit, or spares the children, leaves them", async (lab) => {
   const jobs = lab.kv.jobs("q");

@@ -115,6 +115,21 @@ labTest("a folder with the name of a queue's folder shows no queue below it", as
   }
 });
 
+labTest("a deletion finds progress whose id looks like a folder", async (kv, lab) => {
+  const [jobs, inner] = [kv.jobs("q"), kv.jobs("q/progress/inner")];
+  const ids = ["a/progress/b", "a/imported/b", "g/progress/b", "g/imported/b"];
+  const workers = [jobs, inner].map((each) => startWorker(each, (job) => job.progress(1)));
+  for (const id of ids) await jobs.add("", { id, group: id.charAt(0) });
+  await inner.add("", { id: "b" });
+  await lab.sleep("5s");
+  for (const worker of workers) await worker.stop();
+  const left = () => Promise.all([...ids.map((id) => jobs.progress(id)), inner.progress("b")]);
+  await jobs.group("g").delete();
+  assert.equal(await left(), [1, 1, undefined, undefined, 1]);
+  await jobs.delete();
+  assert.equal(await left(), [undefined, undefined, undefined, undefined, 1]);
+});
+
 labTest("a job and a key never replace each other", async (kv) => {
   const jobs = kv.jobs("q");
   for (const key of ["job/7", "failed/job/7", "job/7.done", "job/7.result", "job/7.steps000"]) {

@@ -9,13 +9,17 @@ import { SeededRandom } from "../../../../../lab/world/random.ts";
 import { jobStateIn } from "../../../../../server/domains/jobs/state/job-state.ts";
 import { rangeErasureIn } from "../../../../../server/domains/jobs/state/recap-ranges.ts";
 import { removedMax } from "../../../../../server/domains/jobs/state/recap-sheets.ts";
-import { rangeErasurePrefix } from "../../../../../server/domains/jobs/state/sheet-codec.ts";
+import {
+  rangeErasurePrefix,
+  recapHeadPrefix,
+} from "../../../../../server/domains/jobs/state/sheet-codec.ts";
 import { index } from "../../../../../server/raft/entry.ts";
 import type { Command } from "../../../../../server/state/commands/command.ts";
 import { prefixRange } from "../../../../../server/state/commands/key-range.ts";
 import type { Row } from "../../../../../server/state/commands/row.ts";
 import { knownFeatures } from "../../../../../server/state/features/known-features.ts";
 import { execute } from "../../../../../server/state/keys/execute.ts";
+import { Quota } from "../../../../../server/replica/loop/space/quota.ts";
 import { rulesIn } from "../../../../../server/state/rules.ts";
 import { DrawnCommands, transactionWith } from "./drawn-job-commands.ts";
 import { inKeyForm } from "./key-form.ts";
@@ -113,6 +117,22 @@ test("recaps keep their bound, go the oldest first, and leave no row after an er
   }
   const wanted = ["a deletion needs slices", "deleteRange", "eraseRecaps", "expire", "setRecaps"];
   for (const each of [...wanted, "shedRecaps", "nextJobs"]) assert.ok(reached.has(each), each);
+});
+
+test("the quota discounts the recaps of any number of queues", () => {
+  const rows = new MapRows(new Map());
+  const value = new TextEncoder().encode('{"bytes":1000}');
+  for (let queue = 0; queue < 1_000; queue++)
+    rows.put({ key: recapHeadPrefix + queue, value, contentType: null }, index(1));
+  const readRows = (read: (from: MapRows) => number): number => read(rows);
+  const machine = { applied: { appliedIndex: 1 }, dataBytes: 0, readRows };
+  const quota = new Quota({ machine: machine as never, quotaBytes: () => 500 });
+  const areShort = [600, 1_000_500, 1_000_501].map((dataBytes) => {
+    machine.dataBytes = dataBytes;
+    quota.weigh();
+    return quota.shortage !== null;
+  });
+  assert.deepEqual(areShort, [false, false, true]);
 });
 
 test.run();
