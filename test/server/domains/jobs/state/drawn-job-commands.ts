@@ -61,6 +61,8 @@ export class DrawnCommands {
   hasDebounces = false;
   /** Whether groups get pauses, limits and delayed jobs. */
   hasGroupGates = false;
+  /** Whether each id keeps its group also with `hasMoves`, for a comparison with the rules of a hold. */
+  hasGroupPerId = false;
   /** One id may come with and without `idUntil`. */
   hasMixedIds = true;
   /** Whether every new job is debounced, and no program deletes or rewrites jobs. So the jobs of an id meet often. */
@@ -193,7 +195,8 @@ export class DrawnCommands {
       ]),
     };
     // Only the newest rules reject the id of another group. Without `hasMoves`, the run compares them with the rules of a hold.
-    if (!this.hasMoves && !this.hasDebounces && id !== "" && options.group !== undefined)
+    const keepsGroup = this.hasGroupPerId || (!this.hasMoves && !this.hasDebounces);
+    if (keepsGroup && id !== "" && options.group !== undefined)
       Object.assign(options, { group: "abc".charAt(Number(id.slice(1)) % 3) });
     const size = random.pick([0, 0, 0, inlineBytesMax, inlineBytesMax + 1]);
     const value = Buffer.from(String(++this.#count).padEnd(size));

@@ -65,8 +65,13 @@ class Queue {
     return execute(this.#rows, this.#requests, { command, entry, rules: this.#rules });
   }
 
+  attempt(then: TransactionOperation[]) {
+    return this.run({ op: "transaction", conditions: [], then, otherwise: [] });
+  }
+
   do(...then: TransactionOperation[]) {
-    const done = this.run({ op: "transaction", conditions: [], then, otherwise: [] });
+    const done = this.attempt(then);
+    assert.is(done.op, "transaction");
     return (done as TransactionCommandResult).results;
   }
 
@@ -186,7 +191,14 @@ class Story {
       const priority = group ? 0 : random.below(3) - 1;
       return { id: `j${random.below(60)}`, group, groupMax: limits[group ?? ""], priority };
     });
-    const results = queue.do(...jobs.map((job) => queue.adding(job)));
+    const adds = jobs.map((job) => queue.adding(job));
+    const position = this.#firstWithIdOfOtherGroup(jobs);
+    if (position >= 0) {
+      const why = { reason: "idOfOtherGroup", key: null, numbers: [] };
+      assert.equal(queue.attempt(adds), { op: "failed", position, why });
+      return;
+    }
+    const results = queue.do(...adds);
     for (const [at, { id, group }] of jobs.entries()) {
       const result = results[at];
       if (result?.op !== "putJob" || !result.isAdded || group === undefined) continue;
@@ -195,6 +207,16 @@ class Story {
       // A later job with this id must not get the same token.
       queue.nowMs++;
     }
+  }
+
+  /** The position of the first job whose id a job of another group holds, or -1. */
+  #firstWithIdOfOtherGroup(jobs: readonly { id: string; group: string | undefined }[]): number {
+    const stored = [...this.#queue.jobs("q/failed"), ...this.#queue.jobs()];
+    const groups = new Map(stored.map(({ id, state }) => [id, state.group]));
+    return jobs.findIndex(({ id, group }) => {
+      if (!groups.has(id)) groups.set(id, group);
+      return group !== undefined && (groups.get(id) ?? group) !== group;
+    });
   }
 
   #withdraw(token: string | undefined): void {

@@ -121,7 +121,8 @@ class Comparison {
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
-    this.#commands = Object.assign(new DrawnCommands(this.#random), { hasMoves: true });
+    this.#commands = new DrawnCommands(this.#random);
+    this.#commands.hasMoves = this.#commands.hasGroupPerId = true;
   }
 
   run(stepCount: number): void {
