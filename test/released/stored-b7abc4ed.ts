@@ -24,9 +24,9 @@ const rowRead = (key: string, fields: object): StoredRequest => ({
 });
 
 function keyReads({ keys, lease }: Keyspace, { hasLater }: Moment): StoredRequest[] {
-  // A job that has migrated is no longer two keys.
-  const queued = Object.values(sample.jobs).filter(({ state }) => state !== "finished");
-  const count = keys - 2 * queued.length + (hasLater ? Object.keys(sample.laterRows).length : 0);
+  // Each job was two keys: its state and its value, or its kept id and its result. `jobReads` finds them after the migration.
+  const ofJobs = 2 * Object.keys(sample.jobs).length;
+  const count = keys - ofJobs + (hasLater ? Object.keys(sample.laterRows).length : 0);
   return [
     { what: "the number of keys", path: "/v1/kv?count=true", has: { count }, soon: true },
     ...Object.entries(sample.expiresAt).map(([key, date]) =>

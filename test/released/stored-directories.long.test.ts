@@ -40,13 +40,32 @@ import {
 
 // Each step has a deadline. A test has no deadline of its own, because it may wait for the built-in ports.
 
+// Two changes of the hash must wait. Without the hold, the leader at once stores the position of its search for the data of queues.
+// Without `--open`, the nodes of 2b670db5 store that the cluster stays closed.
+for (const [release, { stateHash }, more] of [
+  ["5eab9d2", stored, []],
+  ["2b670db5", allKinds, ["--open"]],
+] as const) {
+  scopedTest(`the nodes of ${release} open with their stored hash`, async (scope) => {
+    const flags = ["--features-of", "2.0.0", ...more];
+    const cluster = await openStored(scope, unpackStored(scope, release), { flags });
+    if (cluster === null) return skipped(portsInUse);
+    for (const node of cluster.nodes)
+      assert.is((await node.status()).stateHash, stateHash, `node ${node.id}`);
+  });
+}
+
 scopedTest("the data directories of 5eab9d2 open with everything in them", async (scope) => {
   const cluster = await openStored(scope, unpackStored(scope, "5eab9d2"));
   if (cluster === null) return skipped(portsInUse);
+  // One slice reads all keys of this sample.
+  await until("the search for the data of queues has ended", commandMs, async () => {
+    return (await cluster.node(1).status()).stateHash !== stored.stateHash;
+  });
+  await cluster.assertSameState();
   for (const node of cluster.nodes) {
-    const { mending, stateHash, members } = await node.status();
+    const { mending, members } = await node.status();
     assert.is(mending, null, `node ${node.id}`);
-    assert.is(stateHash, stored.stateHash, `node ${node.id}`);
     assert.is(members.find(({ id }) => id === 4)?.role, stored.members["4"]);
     await assertRows(node);
     await assertSessions(node);
@@ -58,14 +77,6 @@ scopedTest("the data directories of 5eab9d2 open with everything in them", async
   assert.is(conditional.status, 200, conditional.text);
   assert.ok(Number(conditional.json()["revision"]) > stored.appliedIndex, "revisions go on");
   await cluster.assertSameState();
-});
-
-scopedTest("the nodes of 2b670db5 open with their stored hash", async (scope) => {
-  // Without `--open`, the nodes would at once store that the cluster stays closed, which changes the hash.
-  const cluster = await openStored(scope, unpackStored(scope, "2b670db5"), { flags: ["--open"] });
-  if (cluster === null) return skipped(portsInUse);
-  for (const node of cluster.nodes)
-    assert.is((await node.status()).stateHash, allKinds.stateHash, `node ${node.id}`);
 });
 
 scopedTest("the nodes and the standby of 2b670db5 open with everything in them", async (scope) => {
