@@ -15,5 +15,6 @@ ignoreEnvFiles();
 if (mayStartNode(process.argv.slice(2))) useSmallHeap();
 // The declarations of the commands run once, so compiling them only costs time.
 else scaleCompilerThresholds(100);
-await import("./program.ts");
+const { startProgram } = await import("./program.ts");
+await startProgram(process.argv.slice(2));
 scaleCompilerThresholds(1);

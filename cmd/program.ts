@@ -1,7 +1,8 @@
 /**
  * Parses the command line, runs one command, and ends with an exit code.
  *
- *   1. `commands.ts`     lists the declarations of all commands, from which `cac` gets its commands and options
+ *   1. `commands.ts`     lists the declarations of all commands, from which `cac` gets its commands and options.
+ *                        For a line such as `kv get KEY`, `frequent-commands.ts` takes its place
  *   2. `command-line/`   checks flags, arguments and environment variables
  *   3. `run`             of the declaration runs the command, in the folder that declares it:
  *
@@ -47,8 +48,9 @@ import {
   offeredFlags,
   type Invocation,
   type Subcommand,
+  type Subcommands,
 } from "./command-line/subcommand.ts";
-import { commands } from "./commands.ts";
+import { frequentCommandIn } from "./frequent-commands.ts";
 import { firstSteps } from "./command-line/first-steps.ts";
 import { commandHelp } from "./help.ts";
 
@@ -56,6 +58,8 @@ type Options = Readonly<Record<string, unknown>>;
 
 /** The format of the last line, which says why the process ends. Only nodes have a log format. */
 let endFormat: LogFormat = "text";
+
+const allCommands = async (): Promise<Subcommands> => (await import("./commands.ts")).commands;
 
 const warn = (text: string): void =>
   printMessage({ line: `kv: ${text}`, level: "warn", format: endFormat });
@@ -92,7 +96,7 @@ function run(command: Subcommand, given: Invocation): Promise<unknown> {
   return command.run(given);
 }
 
-function build(literal: LiteralArguments): ReturnType<typeof cac> {
+function build(literal: LiteralArguments, commands: Subcommands): ReturnType<typeof cac> {
   const cli = cac("kv");
   // `cac` parses the arguments once for each command that it knows. The start of a node has the empty name.
   const [first = ""] = literal.argv;
@@ -116,10 +120,10 @@ function build(literal: LiteralArguments): ReturnType<typeof cac> {
 }
 
 /** Translates an error of `cac` into a message that repeats the typed word and names a correction. */
-function asUsageError(
+async function asUsageError(
   error: unknown,
   { literal, command }: { literal: LiteralArguments; command: string | undefined },
-): UsageError | null {
+): Promise<UsageError | null> {
   if (error instanceof UsageError) return error;
   if (!(error instanceof Error) || error.name !== "CACError") return null;
   const help = command ? `kv ${command} --help` : "kv --help";
@@ -144,9 +148,11 @@ function asUsageError(
   return new UsageError(`${error.message}; ${help} shows the usage`);
 }
 
-function unknownCommand(word: string): UsageError {
+async function unknownCommand(word: string): Promise<UsageError> {
   if (word === "version") return new UsageError('there is no command "version"; use kv --version');
-  const meant = nearestCommand(word);
+  const { commandNames } = await import("../repl/parse/usage.ts");
+  const commands = await allCommands();
+  const meant = nearestCommand(word, commandNames);
   // A shell needs quotes around JSON.
   const example = equivalentLines.get(word.toLowerCase())?.replace(/\{.*/, "'$&'");
   const more =
@@ -167,7 +173,7 @@ function commandLine(): Uint8Array | null {
   }
 }
 
-async function main(words: readonly string[]): Promise<void> {
+async function main(words: readonly string[], commands: Subcommands): Promise<void> {
   ignoreProxies();
   // Another flag may be wrong, and the error must already have this format.
   if (/ --?log-format[= ]json(?: |$)/.test(` ${words.join(" ")}`)) endFormat = "json";
@@ -175,7 +181,7 @@ async function main(words: readonly string[]): Promise<void> {
   // The flags of all commands are slow to collect, and only a word with a dash can be one.
   const asked = words.some((word) => word.startsWith("-")) ? [...commands.values()] : [];
   const literal = new LiteralArguments(words, knownFlagsOf(asked.map(offeredFlags)));
-  const cli = build(literal);
+  const cli = build(literal, commands);
   try {
     const { options } = cli.parse(["", "kv", ...literal.argv], { run: false });
     if (options["help"] === true) {
@@ -188,17 +194,19 @@ async function main(words: readonly string[]): Promise<void> {
       await cli.runMatchedCommand();
     }
   } catch (error) {
-    throw asUsageError(error, { literal, command: cli.matchedCommandName }) ?? error;
+    throw (await asUsageError(error, { literal, command: cli.matchedCommandName })) ?? error;
   }
 }
 
-// If the reader of the output is gone, as in `kv … 2>&1 | head`, a node continues.
-for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
-
-main(process.argv.slice(2)).catch((error: unknown) => {
-  const code = reportFatal(error, endFormat);
-  const hasArguments = process.argv.length > 2;
-  if (error instanceof NodeIdMissing && !hasArguments && endFormat === "text")
-    printStderr(`\n${firstSteps()}`);
-  endAtOnce(code);
-});
+/** Loads the commands that the line needs, and starts the command. Does not wait for its end. */
+export async function startProgram(words: readonly string[]): Promise<void> {
+  const commands = frequentCommandIn(words) ?? (await allCommands());
+  // If the reader of the output is gone, as in `kv … 2>&1 | head`, a node continues.
+  for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
+  main(words, commands).catch((error: unknown) => {
+    const code = reportFatal(error, endFormat);
+    if (error instanceof NodeIdMissing && words.length === 0 && endFormat === "text")
+      printStderr(`\n${firstSteps()}`);
+    endAtOnce(code);
+  });
+}

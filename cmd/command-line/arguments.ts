@@ -41,6 +41,17 @@ const shortFlag = /^-([a-zA-Z])(?:=?([\s\S]+))?$/;
 /** A single dash and a negative number are arguments, not flags. */
 const plainWord = /^(?!-)|^-$|^-\.?\d/;
 
+/** Whether each word that looks like a flag names a flag of `table`, as `--output` or `-o`, and no flag is named twice. */
+export function hasOnlyFlagsOf(words: readonly string[], table: FlagTable): boolean {
+  const given = words
+    .filter((word) => !plainWord.test(word) && word !== "--")
+    .map((word) => word.split("=", 1)[0]);
+  const found = Object.entries(table).filter(
+    ([name, { short }]) => given.includes(`--${name}`) || (short && given.includes(`-${short}`)),
+  );
+  return found.length === given.length;
+}
+
 /**
  * `cac` changes arguments: `--data-dir 0123` becomes the number 123, a value that begins with a dash is
  * parsed as a flag, and `--repl=x` is a form of `--no-repl`. So this class checks the flags itself, and

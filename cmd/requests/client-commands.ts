@@ -9,9 +9,8 @@
 import { nameOfDefault } from "../../client/keyspaces/keyspace-name.ts";
 import type { FlagTable, FlagValues } from "../../node/config/flag.ts";
 import type { Invocation, Subcommand } from "../command-line/subcommand.ts";
-import { usageOf } from "../../repl/parse/usage.ts";
-import { declared } from "../../server/app/operations.ts";
-import { runsInKeyspace, type Family } from "../../server/api/operations/command.ts";
+import type { FamilyUsage } from "../../repl/parse/family-usage.ts";
+import { runsInKeyspace } from "../../server/api/operations/command.ts";
 import { existsSync, writeFileSync } from "node:fs";
 import type { Failure, WriteOutcome } from "../../server/store/failure.ts";
 import type { EnterValues } from "../../server/domains/leases/entering.ts";
@@ -20,7 +19,7 @@ import type { GivenFlags } from "../../repl/parse/word-arguments.ts";
 import type { Mode } from "../../server/store/format/mode.ts";
 import { jsonLine, renderLine } from "../../server/store/format/terminal-text.ts";
 import { unnamedKeyspace } from "../../repl/execute/keyspace.ts";
-import { ask } from "../../repl/execute/execute.ts";
+import { ask } from "../../repl/execute/question.ts";
 import { type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderReplyData, renderReply } from "../../repl/render/reply-text.ts";
 import { UsageError, exitCodeOf, exitCodes, type ExitCode } from "../../node/process/exit.ts";
@@ -34,10 +33,8 @@ import {
   parseMode,
   type DataTarget,
 } from "../../node/config/endpoints.ts";
-import { foreignRestoreObstacle } from "../directory/foreign-restore.ts";
 import type { KeyspaceUpload } from "../directory/keyspace-upload.ts";
 import type { CommandWords } from "./child-command.ts";
-import { uncompacted } from "./compaction.ts";
 import { cutCommand, givenCommand } from "./given-command.ts";
 import type { TakeValues } from "./hold.ts";
 import { printLines } from "./line-output.ts";
@@ -45,7 +42,6 @@ import { runList } from "./listing.ts";
 import { askWithRetryKey } from "./retry-key.ts";
 import { librarySockets } from "../remote/direct-client.ts";
 import { ReadProgress } from "../remote/read-progress.ts";
-import { withHistoryCost } from "../remote/node-disks.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
 import { OutputError, printStderr, write } from "../../node/process/output.ts";
 import { assert } from "../../server/base/assert.ts";
@@ -116,10 +112,10 @@ const shellUsage = (usage: string): string =>
 const actionsText = (names: readonly string[]): string =>
   names.length > 12 ? `${names.slice(0, 8).join(", ")} and more` : names.join(", ");
 
-function requestCommand(family: Family): Subcommand {
-  const { family: name, subject, inShell } = family;
-  const atPrompt = usageOf(name);
-  const { actions, commands } = atPrompt;
+/** A command that the prompt has too. */
+export function requestCommand(atPrompt: FamilyUsage): Subcommand {
+  const { name, family, actions, commands } = atPrompt;
+  const { subject, inShell } = family;
   const help = inShell?.help ?? atPrompt.help;
   const isData = runsInKeyspace(family);
   const needsAction = commands.every((command) => command.name !== name);
@@ -135,20 +131,17 @@ function requestCommand(family: Family): Subcommand {
     },
     actions,
     footer: aboutRequests,
-    run: (given) => runClientCommand(name, given, isData),
+    run: (given) => runClientCommand(atPrompt, given, isData),
   };
 }
 
 /** The given flags that the command has at the prompt too. */
-function promptFlagsIn(flags: FlagValues, name: string): GivenFlags {
-  const own = Object.keys(usageOf(name).flags).flatMap((flag) =>
+function promptFlagsIn(flags: FlagValues, usage: FamilyUsage): GivenFlags {
+  const own = Object.keys(usage.flags).flatMap((flag) =>
     flags[flag] === undefined ? [] : [[flag, flags[flag]] as const],
   );
   return new Map(own);
 }
-
-/** The commands that the prompt has too. */
-export const requestCommands = declared.families.map(requestCommand);
 
 const outcomes: Readonly<Record<WriteOutcome, string>> = {
   not_applied: "not_applied: nothing was changed",
@@ -157,7 +150,7 @@ const outcomes: Readonly<Record<WriteOutcome, string>> = {
 
 /** Runs the command and ends the process with its exit code. */
 async function runClientCommand(
-  name: string,
+  usage: FamilyUsage,
   { words, wordsBehind, flags }: Invocation,
   isData: boolean,
 ): Promise<void> {
@@ -167,13 +160,14 @@ async function runClientCommand(
   const endpoints = (secretFile === undefined ? endpointsOf : safeForSecrets)(text("endpoints"));
   const keyspace = isData ? keyspaceOf(text("keyspace")) : nameOfDefault;
   if (secretFile !== undefined) useAccessToken(masterTokenIn(secretFile));
-  const options = { flags: promptFlagsIn(flags, name), wordsBehind, file: text("file") };
+  const options = { flags: promptFlagsIn(flags, usage), wordsBehind, file: text("file") };
   if (out !== undefined && existsSync(out)) throw new UsageError(`--out: ${out} exists already`);
-  const { own: before, command: held } = cutCommand(words, wordsBehind, name);
-  const command = await givenCommand(name, before, options);
+  const { own: before, command: held } = cutCommand(words, wordsBehind, usage);
+  const command = await givenCommand(usage, before, options);
   const unnamed = unnamedKeyspace(command, () => keyspaceOf(undefined));
   if (unnamed !== null) throw new UsageError(unnamed.detail);
-  if (name === "compact") process.exit(await compactEach({ endpoints, keyspace }, command, mode));
+  if (usage.name === "compact")
+    process.exit(await compactEach({ endpoints, keyspace }, command, mode));
   if (held !== null)
     return hold(command, held, { endpoints, keyspace, mode, flags: options.flags });
   const progress = new ReadProgress(mode);
@@ -185,7 +179,9 @@ async function runClientCommand(
   const tell = mode === "json" ? undefined : printStderr;
   const run = () => restoreOf(command, text, { endpoints, tell }) ?? answerOf(store, command, mode);
   const restores = command.command.name === "keyspace restore" && flags["dry-run"] !== true;
-  const answer = await (restores ? withHistoryCost(store, run) : run());
+  const answer = restores
+    ? await (await import("../remote/node-disks.ts")).withHistoryCost(store, run)
+    : await run();
   progress.clear();
   if (answer === null) process.exit(exitCodes.done);
   if (!answer.ok) refuse(withSecretAdvice(answer, secretFile), mode);
@@ -230,8 +226,10 @@ function restoreOf(
   const upload = { ...given, source, values: values as KeyspaceUpload["values"] };
   const target = restoreTargetOf({ at: text("at"), revision: text("revision") }, Date.now());
   const isSplit = upload.values.shards !== undefined;
-  const unlessForeign = async (restore: () => Promise<ReplyForms | Failure>) =>
-    (await foreignRestoreObstacle(upload)) ?? restore();
+  const unlessForeign = async (restore: () => Promise<ReplyForms | Failure>) => {
+    const { foreignRestoreObstacle } = await import("../directory/foreign-restore.ts");
+    return (await foreignRestoreObstacle(upload)) ?? restore();
+  };
   if (archive !== undefined) {
     if (isSplit)
       throw new UsageError(
@@ -298,6 +296,7 @@ async function compactEach(
   }
   if (replies.length === 0) return code;
   const revision = question.values["revision"] as number | undefined;
+  const { uncompacted } = await import("./compaction.ts");
   const rest = await uncompacted({ endpoints, keyspace }, replies, revision);
   if (rest === null) return code;
   printStderr(refusedIn(mode, rest));

@@ -1,15 +1,19 @@
 /** Makes a command of what a shell has given: words, flags, and a value or a transaction from a file or standard input. */
 
-import { usageOf } from "../../repl/parse/usage.ts";
+import type { FamilyUsage } from "../../repl/parse/family-usage.ts";
 import { existsSync } from "node:fs";
 import type { Failure } from "../../server/store/failure.ts";
 import { defaultLimits } from "../../server/limits.ts";
 import { valueBytesMax } from "../../server/state/commands/row.ts";
 import { parseRequestJson } from "../../server/store/format/request-json.ts";
 import { requestedTransactionOf } from "../../server/api/operations/requested-transaction.ts";
-import type { DeclaredQuestion } from "../../repl/parse/declared-words.ts";
+import {
+  parseWords,
+  withTransaction,
+  type DeclaredQuestion,
+  type ParsedWords,
+} from "../../repl/parse/declared-words.ts";
 import type { GivenFlags } from "../../repl/parse/word-arguments.ts";
-import { parseWords, withTransaction, type Parsed } from "../../repl/parse/parser.ts";
 import { TextInput } from "../../repl/parse/text-input.ts";
 import { UsageError } from "../../node/process/exit.ts";
 import { readInput, standardInputName, standardInput } from "../../node/process/input.ts";
@@ -27,20 +31,20 @@ interface ClientOptions {
 }
 
 export async function givenCommand(
-  name: string,
+  usage: FamilyUsage,
   words: readonly string[],
   options: ClientOptions,
 ): Promise<DeclaredQuestion> {
-  if (name === "txn") return transactionCommand(words, options);
+  const { name } = usage;
+  if (name === "txn") return transactionCommand(usage, words, options);
   const before = wordsBeforeValue.get(name) ?? wordsBeforeValue.get(`${name} ${words[0]}`);
   const known = before === undefined ? words : await withValue(words, options, before);
-  return questionIn(parseWords(name, known, options.flags));
+  return questionIn(parseWords(usage, known, options.flags));
 }
 
-function questionIn(parsed: Parsed): DeclaredQuestion {
+function questionIn(parsed: ParsedWords): DeclaredQuestion {
   if (!parsed.ok) throw new UsageError(`${parsed.detail}; ${parsed.advice}`);
-  // The names of the shell commands are names of questions.
-  return parsed.command as DeclaredQuestion;
+  return parsed.command;
 }
 
 /** For each command that takes a value, the number of words between its first word and the value. */
@@ -81,12 +85,12 @@ const emptyInput =
   "kv: - stands for standard input, which is empty, so the value is empty; for a dash, write -- -";
 
 async function transactionCommand(
+  usage: FamilyUsage,
   [word]: readonly string[],
   { flags, file }: ClientOptions,
 ): Promise<DeclaredQuestion> {
-  const parsed = parseWords("txn", [], flags);
   // A wrong flag is reported before standard input is read.
-  if (!parsed.ok) return questionIn(parsed);
+  const question = questionIn(parseWords(usage, [], flags));
   if (file !== undefined && word !== undefined) {
     throw new UsageError("--file cannot be combined with JSON or another file; use one of them");
   }
@@ -109,16 +113,16 @@ async function transactionCommand(
   if (!json.ok) throw wrong(json);
   const read = requestedTransactionOf(json.value);
   if (!read.ok) throw wrong(read);
-  return questionIn(withTransaction(parsed, read.value));
+  return withTransaction(question, read.value);
 }
 
 /** Splits off the command after `--`. If required words are missing before `--`, it has no special meaning. */
 export function cutCommand(
   words: readonly string[],
   wordsBehind: number | null,
-  name: string,
+  { name, commands }: FamilyUsage,
 ): { readonly own: readonly string[]; readonly command: CommandWords | null } {
-  const action = usageOf(name).commands.find((each) => each.name === `${name} ${words[0]}`);
+  const action = commands.find((each) => each.name === `${name} ${words[0]}`);
   if (action?.withProgram === undefined || wordsBehind === null)
     return { own: words, command: null };
   const needed = 1 + (action.words?.length ?? 0);

@@ -19,7 +19,8 @@ import type { DeclaredQuestion } from "../parse/declared-words.ts";
 import { parseLine, type ReplCommand } from "../parse/parser.ts";
 import { jsonLine } from "../../server/store/format/terminal-text.ts";
 import { unnamedKeyspace, UsedKeyspace } from "./keyspace.ts";
-import { firstFoundPage, listReply, printPages } from "./listing.ts";
+import { ask } from "./question.ts";
+import { printPages } from "./listing.ts";
 import { type ReplyForms } from "../../server/store/format/reply-forms.ts";
 import { renderReply } from "../render/reply-text.ts";
 import { defaultSettings, type ExecuteOptions } from "./options.ts";
@@ -132,21 +133,6 @@ async function answerTo(
       ? printPages(store, rows, { ...options, mode, print: printPage })
       : ask(store, question, signal, (line) => void (mode === "json" || printPage?.(line)));
   return signal === undefined ? answer : Promise.race([answer, interrupted(signal, question)]);
-}
-
-/** Returns the answer of the store. A listing ends after one page. Aborting `signal` ends the wait. */
-export async function ask(
-  store: CommandStore,
-  { command, values }: DeclaredQuestion,
-  signal?: AbortSignal,
-  tell?: (line: string) => void,
-): Promise<ReplyForms | Failure> {
-  const rows = command.listing?.(values);
-  if (rows === undefined && command.run !== undefined)
-    return command.run(store, values, signal, tell);
-  assert(rows !== undefined, "a command has `run`, `listing` or `follow`");
-  const answer = await firstFoundPage(store, { ...rows, ...(signal && { signal }) });
-  return answer.ok ? listReply(rows, answer) : answer;
 }
 
 const refusedIn = (mode: Mode, failure: Failure, { family }: DeclaredQuestion): string =>

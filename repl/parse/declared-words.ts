@@ -14,8 +14,9 @@ import {
   type WordProblem,
 } from "../../server/store/field.ts";
 import { renderKey, shorten } from "../../server/store/format/terminal-text.ts";
-import { commandUsage } from "./usage.ts";
-import type { WordArguments } from "./word-arguments.ts";
+import type { RequestedTransaction } from "../../server/api/operations/requested-transaction.ts";
+import { commandUsage, type FamilyUsage } from "./family-usage.ts";
+import { WordArguments, type GivenFlags } from "./word-arguments.ts";
 import type { Problem } from "./words.ts";
 import { flagAdvice } from "./misspellings.ts";
 
@@ -27,8 +28,23 @@ export interface DeclaredQuestion {
   readonly values: Readonly<Record<string, unknown>>;
 }
 
-type ParsedWords = { readonly ok: true; readonly command: DeclaredQuestion } | Problem;
+export type ParsedWords = { readonly ok: true; readonly command: DeclaredQuestion } | Problem;
 type ReadValue = { readonly ok: true; readonly value: unknown } | Problem;
+
+/** Parses the words and flags of a shell command, such as `kv put key value`. */
+export function parseWords(
+  usage: FamilyUsage,
+  words: readonly (string | Uint8Array)[],
+  flags: GivenFlags,
+): ParsedWords {
+  return parseDeclared(WordArguments.ofShell(usage, words, flags), usage.family);
+}
+
+/** Adds the transaction to the command `txn`. */
+export const withTransaction = (
+  question: DeclaredQuestion,
+  transaction: RequestedTransaction,
+): DeclaredQuestion => ({ ...question, values: { ...question.values, transaction } });
 
 export function parseDeclared(words: WordArguments, family: Family): ParsedWords {
   const name = family.family;

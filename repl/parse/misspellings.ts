@@ -1,7 +1,6 @@
 /** Finds the command that a user probably meant by an unknown word. */
 
 import { editDistance } from "../../server/store/format/edit-distance.ts";
-import { commandNames } from "./usage.ts";
 
 /** Commands of other systems, and the command that does the same here. */
 const synonyms: ReadonlyMap<string, string> = new Map([
@@ -103,7 +102,7 @@ const ofOtherType = /^(?:hm|[hlsxz])(?:set|get|del|len|count)$/;
 const misspelledLengthMax = 12;
 
 /** The command that `word` probably stands for; null if no command is similar. */
-export function nearestCommand(word: string): string | null {
+export function nearestCommand(word: string, commandNames: readonly string[]): string | null {
   if (word.length > misspelledLengthMax) return null;
   const lower = word.toLowerCase();
   const synonym = synonyms.get(lower) ?? equivalentLines.get(lower)?.split(" ")[0];

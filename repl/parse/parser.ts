@@ -13,15 +13,12 @@ import { textIfUtf8 } from "../../server/store/format/json-row.ts";
 import { modes, type Mode } from "../../server/store/format/mode.ts";
 import { renderKey, renderLine, shorten } from "../../server/store/format/terminal-text.ts";
 import { parseWithUniqueNames } from "../../server/store/format/unique-names.ts";
-import {
-  requestedTransactionOf,
-  type RequestedTransaction,
-} from "../../server/api/operations/requested-transaction.ts";
-import { parseDeclared, type DeclaredQuestion } from "./declared-words.ts";
+import { requestedTransactionOf } from "../../server/api/operations/requested-transaction.ts";
+import { parseDeclared, withTransaction, type DeclaredQuestion } from "./declared-words.ts";
 import { equivalentLines, nearestCommand } from "./misspellings.ts";
 import { endOfJson, transactionText } from "./transaction-line.ts";
 import { commandNames, usageOf } from "./usage.ts";
-import { WordArguments, type GivenFlags } from "./word-arguments.ts";
+import { WordArguments } from "./word-arguments.ts";
 import {
   splitWords,
   lineBytesMax,
@@ -67,7 +64,7 @@ function parseCommandLine(line: string): Parsed {
   if (first === undefined) return { ok: true, command: null };
   const name = namedCommand(textIfUtf8(first.bytes) ?? "");
   if (name === null) return unknownCommand(line, first);
-  const words = WordArguments.of(line, name, rest);
+  const words = WordArguments.of(line, usageOf(name), rest);
   if (!(words instanceof WordArguments)) return words;
   const slip = slipProblem(line, rest);
   if (slip !== null) return slip;
@@ -76,15 +73,6 @@ function parseCommandLine(line: string): Parsed {
   if (!parsed.ok) return parsed;
   const warning = slipWarning(line, rest);
   return words.misplacedFlag() ?? (warning === null ? parsed : { ...parsed, warning });
-}
-
-/** Parses the words and flags of a shell command, such as `kv put key value`. */
-export function parseWords(
-  name: string,
-  words: readonly (string | Uint8Array)[],
-  flags: GivenFlags,
-): Parsed {
-  return parseCommand(WordArguments.ofShell(name, words, flags));
 }
 
 function parseCommand(words: WordArguments): Parsed {
@@ -98,13 +86,6 @@ function parseCommand(words: WordArguments): Parsed {
 /** The command, or the problem if there are more than `count` arguments. */
 const withAtMost = (words: WordArguments, count: number, command: ReplCommand): Parsed =>
   words.tooMany(count) ?? { ok: true, command };
-
-/** Adds the transaction to the command `txn`. */
-export function withTransaction(parsed: Parsed, transaction: RequestedTransaction): Parsed {
-  if (!parsed.ok || parsed.command?.name !== "declared") return parsed;
-  const values = { ...parsed.command.values, transaction };
-  return { ok: true, command: { ...parsed.command, values } };
-}
 
 const transactionExample = `for example: ${usageOf("txn").example}`;
 
@@ -121,14 +102,16 @@ function parseTransaction(line: string, text: string): Parsed {
   const read = requestedTransactionOf(json);
   if (!read.ok) return problemAt(line, at, [renderLine(read.detail), "nothing was changed"]);
   const words = wordsBehind(line, at + length);
-  return words instanceof WordArguments ? withTransaction(parseCommand(words), read.value) : words;
+  const parsed = words instanceof WordArguments ? parseCommand(words) : words;
+  if (!parsed.ok || parsed.command?.name !== "declared") return parsed;
+  return { ok: true, command: withTransaction(parsed.command, read.value) };
 }
 
 /** The words after the JSON of a transaction. */
 function wordsBehind(line: string, offset: number): WordArguments | Problem {
   // Spaces replace the JSON, so that a problem is reported in the right column.
   const cut = splitWords(" ".repeat(offset) + line.slice(offset));
-  return cut.ok ? WordArguments.of(line, "txn", cut.words) : cut;
+  return cut.ok ? WordArguments.of(line, usageOf("txn"), cut.words) : cut;
 }
 
 function parseHelp(words: WordArguments): Parsed {
@@ -197,7 +180,7 @@ function unknownCommand(line: string, word: Word): Problem {
       `in a shell: kv ${text} --help`,
     ]);
   }
-  const nearest = nearestCommand(text);
+  const nearest = nearestCommand(text, commandNames);
   const example = equivalentLines.get(text.toLowerCase());
   const more = example === undefined ? "help lists all commands" : `for example: ${example}`;
   return problemAt(line, word.start, [

@@ -4,7 +4,7 @@ import type { WordProblem } from "../../server/store/field.ts";
 import { textIfUtf8 } from "../../server/store/format/json-row.ts";
 import { keyBytesMax } from "../../server/state/commands/row.ts";
 import { switchWordProblem } from "./switch-words.ts";
-import { keyWordsNeeded, usageOf, type PromptUsage } from "./usage.ts";
+import { keyWordsNeeded, type PromptUsage } from "./family-usage.ts";
 import { renderLine, shorten } from "../../server/store/format/terminal-text.ts";
 import { problemAt, type Problem, type Word } from "./words.ts";
 
@@ -23,7 +23,7 @@ export class WordArguments {
   readonly #flagStarts: ReadonlyMap<string, number>;
 
   private constructor(
-    at: { readonly line: string; readonly name: string },
+    at: { readonly line: string; readonly usage: PromptUsage },
     words: readonly Word[],
     flags: {
       readonly given: GivenFlags;
@@ -31,19 +31,19 @@ export class WordArguments {
     },
   ) {
     this.#line = at.line;
-    this.name = at.name;
-    this.usage = usageOf(at.name);
+    this.name = at.usage.name;
+    this.usage = at.usage;
     this.#words = words;
     this.flags = flags.given;
     this.#flagStarts = flags.starts;
   }
 
   /** `words` are the words of `line` after the name. */
-  static of(line: string, name: string, words: readonly Word[]): WordArguments | Problem {
-    const known = usageOf(name).flags;
+  static of(line: string, usage: PromptUsage, words: readonly Word[]): WordArguments | Problem {
+    const known = usage.flags;
     const given = new Map<string, string | true>();
     const starts = new Map<string, number>();
-    const plain: Word[] = words.slice(0, keyWordsNeeded(usageOf(name)));
+    const plain: Word[] = words.slice(0, keyWordsNeeded(usage));
     for (let at = plain.length; at < words.length; at++) {
       const word = words[at] as Word;
       const [flag, attached] = flagIn(line, word);
@@ -72,12 +72,12 @@ export class WordArguments {
       if (text === null) return wrong(`--${flag} needs a value`, `write --${flag} ${value}`);
       given.set(flag, isMore ? `${before}\0${text}` : text);
     }
-    return new WordArguments({ line, name }, plain, { given, starts });
+    return new WordArguments({ line, usage }, plain, { given, starts });
   }
 
   /** Makes the arguments of a shell command, whose flags are parsed already. A word may be the bytes of a file. */
   static ofShell(
-    name: string,
+    usage: PromptUsage,
     given: readonly (string | Uint8Array)[],
     flags: GivenFlags,
   ): WordArguments {
@@ -85,7 +85,7 @@ export class WordArguments {
       const bytes = typeof word === "string" ? encoder.encode(word) : word;
       return { bytes, start: 0, end: 0 };
     });
-    return new WordArguments({ line: "", name }, words, { given: flags, starts: new Map() });
+    return new WordArguments({ line: "", usage }, words, { given: flags, starts: new Map() });
   }
 
   has(position: number): boolean {

@@ -1,7 +1,8 @@
 /** Tab completion: commands, actions, flags, keyspaces and keys. The keys come from a local read of this node. */
 
 import type { CommandStore } from "../../server/store/command-store.ts";
-import { commandNames, offeredWordsAt, promptUsages } from "../parse/usage.ts";
+import { offeredWordsAt } from "../parse/family-usage.ts";
+import { commandNames, promptUsages } from "../parse/usage.ts";
 import { textIfUtf8 } from "../../server/store/format/json-row.ts";
 import { modes } from "../../server/store/format/mode.ts";
 import { renderKey, renderKeyStart } from "../../server/store/format/terminal-text.ts";

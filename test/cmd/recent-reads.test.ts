@@ -3,9 +3,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { RemoteStore } from "../../cmd/remote/remote-store.ts";
-import { parseWords } from "../../repl/parse/parser.ts";
+import { parseLine } from "../../repl/parse/parser.ts";
 import type { DeclaredQuestion } from "../../repl/parse/declared-words.ts";
-import { ask } from "../../repl/execute/execute.ts";
+import { ask } from "../../repl/execute/question.ts";
 import type { Failure } from "../../server/store/failure.ts";
 import type { ReadOptions } from "../../server/store/options.ts";
 import { stopTime } from "../fake-time.ts";
@@ -28,7 +28,7 @@ for (const name of ["get", "list", "count"] as const) {
       store.list = held;
       store.count = held;
     }
-    const parsed = parseWords(name, ["k"], new Map([["min-revision", "999999999"]]));
+    const parsed = parseLine(`${name} k --min-revision 999999999`);
     assert.ok(parsed.ok);
     const endpoints = nodes.map(({ port }) => `http://127.0.0.1:${port}`);
     const client = new RemoteStore(endpoints, { timeoutMs: forMs });

@@ -13,7 +13,7 @@ import { executeLine } from "../../repl/execute/execute.ts";
 import { sendOperation } from "../../server/api/operations/sending.ts";
 import { readSeries } from "../../server/domains/series/routes/operations.ts";
 import { countRange } from "../../server/domains/keys/range.ts";
-import { ask } from "../../repl/execute/execute.ts";
+import { ask } from "../../repl/execute/question.ts";
 import { parseLine } from "../../repl/parse/parser.ts";
 import { stopTime } from "../fake-time.ts";
 import { serveRows } from "../server/raw-http.ts";

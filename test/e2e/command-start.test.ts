@@ -28,18 +28,18 @@ const observer = `
 `;
 
 scenario(
-  "kv put loads no HTTP client of the runtime, and makes only its own flags",
+  "kv delrange loads no HTTP client of the runtime, and makes only its own flags",
   async (scope) => {
     const cluster = await Cluster.start(scope, { size: 1 });
     const file = join(scope.temporaryDirectory(), "observer.mjs");
     writeFileSync(file, observer);
     const [node, ...source] = commandLineOf("node");
     const env = cleanEnvironment({ KV_ENDPOINTS: `127.0.0.1:${cluster.node(1).httpPort}` });
-    const { stderr } = await run(node, ["--import", file, ...source, "put", "k", "v"], { env });
+    const { stderr } = await run(node, ["--import", file, ...source, "delrange", "k"], { env });
     const { modules, withFlags } = JSON.parse(stderr) as Record<"modules" | "withFlags", string[]>;
     assert.ok(modules.includes("NativeModule net"));
     assert.not.ok(modules.includes("NativeModule _http_client"), "node:http is loaded");
-    assert.equal(withFlags, ["put"]);
+    assert.equal(withFlags, ["delrange"]);
   },
 );
 

@@ -2,7 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { ask, executeLine } from "../../repl/execute/execute.ts";
+import { ask } from "../../repl/execute/question.ts";
+import { executeLine } from "../../repl/execute/execute.ts";
 import { parseLine } from "../../repl/parse/parser.ts";
 import { PromptStore } from "./prompt-store.ts";
 

@@ -554,8 +554,10 @@ test("the start of the program, and of a node, loads nothing slow that it may no
   const ofNodes =
     /^(?:node:(?:zlib|tls)|hono|@msgpack\/msgpack|@valibot\/to-json-schema|repl\/repl\.ts)$/;
   const among = (path: string, slow: RegExp) => loadedBy(path).filter((name) => slow.test(name));
-  assert.equal(among("cmd/program.ts", optional), []);
-  assert.equal(among("cmd/program.ts", ofNodes), []);
+  for (const start of ["cmd/program.ts", "cmd/commands.ts"]) {
+    assert.equal(among(start, optional), []);
+    assert.equal(among(start, ofNodes), []);
+  }
   assert.equal(among("cmd/serve/run-node.ts", optional), []);
   assert.ok(among("cmd/serve/run-node.ts", ofNodes).includes("hono"));
   assert.equal(among("cmd/archive/store/open-store.ts", /^@aws-sdk|^@smithy/), []);
@@ -569,7 +571,7 @@ test("the start of the program loads the declarations without the work of export
     "server/state/earlier/earlier-rules.ts",
     "server/state/machines.ts",
   ];
-  const atStart = loadedBy("cmd/program.ts");
+  const atStart = ["cmd/program.ts", "cmd/commands.ts"].flatMap(loadedBy);
   assert.equal(
     work.filter((path) => atStart.includes(path)),
     [],
@@ -578,6 +580,14 @@ test("the start of the program loads the declarations without the work of export
     work.filter((path) => codeFiles().some((file) => file.path === path)),
     work,
   );
+});
+
+test("the start of a frequent command, such as kv get, loads no domain but that of keys", () => {
+  const ofOthers = (path: string): string[] =>
+    loadedBy(path).filter((name) => /^server\/(?:app\/|domains\/(?!keys\/))/.test(name));
+  assert.equal(ofOthers("cmd/program.ts"), []);
+  assert.ok(loadedBy("cmd/program.ts").includes("cmd/frequent-commands.ts"));
+  assert.ok(ofOthers("cmd/commands.ts").includes("server/app/domains.ts"));
 });
 
 test("relative imports carry their extension", () => {
