@@ -12,6 +12,8 @@ type Keyspace = (typeof sample.keyspaces)[keyof typeof sample.keyspaces];
 interface Moment {
   /** Whether the data has the rows that were written after the backup. */
   readonly hasLater: boolean;
+  /** Whether a member has not run this version yet. Until it does, a kept id and its result stay keys. */
+  readonly lacksMember?: boolean;
 }
 
 const queuePath = ({ queue }: Keyspace): string => `/v1/jobs/${encodeURIComponent(queue)}`;
@@ -23,10 +25,12 @@ const rowRead = (key: string, fields: object): StoredRequest => ({
   has: { rows: [{ key, ...fields }] },
 });
 
-function keyReads({ keys, lease }: Keyspace, { hasLater }: Moment): StoredRequest[] {
+function keyReads({ keys, lease }: Keyspace, { hasLater, lacksMember }: Moment): StoredRequest[] {
   // Each job was two keys: its state and its value, or its kept id and its result. `jobReads` finds them after the migration.
-  const ofJobs = 2 * Object.keys(sample.jobs).length;
-  const count = keys - ofJobs + (hasLater ? Object.keys(sample.laterRows).length : 0);
+  const moved = Object.values(sample.jobs).filter(
+    ({ state }) => !lacksMember || state !== "finished",
+  );
+  const count = keys - 2 * moved.length + (hasLater ? Object.keys(sample.laterRows).length : 0);
   return [
     { what: "the number of keys", path: "/v1/kv?count=true", has: { count }, soon: true },
     ...Object.entries(sample.expiresAt).map(([key, date]) =>

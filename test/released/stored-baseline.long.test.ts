@@ -66,7 +66,8 @@ const samples: readonly Sample[] = [
   {
     release: "b7abc4ed",
     backup: "backup.tar",
-    reads: (node, hasLater) => assertSplitReads(node, { hasLater }),
+    // The later rows are read while the third node is down.
+    reads: (node, hasLater) => assertSplitReads(node, { hasLater, lacksMember: hasLater }),
     changes: assertSplitChanges,
   },
   {

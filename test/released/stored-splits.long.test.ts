@@ -4,12 +4,14 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Client } from "../../client/client.ts";
+import { textOf } from "../../client/values/bytes.ts";
 import { restore } from "../../cmd/directory/restore.ts";
 import { NodeSettings } from "../../node/config/node-settings.ts";
 import { scopedTest } from "../e2e/scope.ts";
 import { freeMember } from "../node/shards/managed-nodes.ts";
 import { splitScene } from "../node/shards/split-scene.ts";
 import { flowReads } from "./stored-4fffa1e9.ts";
+import type { ListedRow } from "./stored-5eab9d2.ts";
 import { splitReads } from "./stored-b7abc4ed.ts";
 import { recordReads } from "./stored-be4df904.ts";
 import { keyspaceSamples } from "./stored-keyspaces.ts";
@@ -55,13 +57,23 @@ async function read(kv: Client, path: string): Promise<unknown> {
   );
 }
 
-const contentOf = (kv: Client) =>
-  Array.fromAsync(kv.list(), ({ key, value, contentType, expiresAtMs }) => [
-    key,
-    Buffer.from(value).toString("base64"),
-    contentType,
-    expiresAtMs,
-  ]);
+interface Page {
+  readonly rows: readonly (ListedRow & { readonly expiresAtMs?: number })[];
+  readonly cursor?: string;
+}
+
+/** With `jobs`, a list has the jobs and the data of queues, whether the migration has moved them or not. */
+async function contentOf(kv: Client): Promise<unknown[]> {
+  const content: unknown[] = [];
+  for (let after = ""; ;) {
+    const answer = await kv.request({ method: "GET", path: `/v1/kv?jobs=true${after}` });
+    const { rows, cursor } = JSON.parse(textOf(answer.bytes)) as Page;
+    for (const { key, value, valueBase64, contentType, expiresAtMs } of rows)
+      content.push([key, value, valueBase64, contentType, expiresAtMs]);
+    if (cursor === undefined) return content;
+    after = `&cursor=${encodeURIComponent(cursor)}`;
+  }
+}
 
 for (const { release, name, counts, reads } of samples) {
   scopedTest(`a backup of ${release} is split`, async (scope) => {
