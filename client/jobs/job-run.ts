@@ -35,7 +35,7 @@ import type { TokenCall } from "./job-token.ts";
 import { committing, type Job } from "./job.ts";
 import { LateResult } from "./late-result.ts";
 import { outlastOutages, type Patience } from "./outages.ts";
-import { missingPatch } from "./patch-history.ts";
+import { missingPatch, otherCodeDelay } from "./patch-history.ts";
 import { StepFailed } from "./step-errors.ts";
 import { StepStore } from "./step-store.ts";
 import { ResumableJob, type HandlerRun } from "./resumable-job.ts";
@@ -57,8 +57,6 @@ export interface JobRunOptions {
 }
 
 const timedOut = Symbol("timed out");
-/** If no worker has the code that a job needs, the job runs at this interval. */
-const otherCodeDelay = "2s";
 
 export class JobRun implements HandlerRun {
   /** Null until the handler makes a call. */

@@ -59,6 +59,9 @@ export function recordsAhead(
   );
 }
 
+/** The pause of a job that code without its patch gives back. */
+export const otherCodeDelay = "2s";
+
 /**
  * The record of a patch that is true and not retired, if this run must make its call before it begins the call `next`.
  * Without `next`, the run is about to finish or fail the job.

@@ -34,6 +34,7 @@ import type { JobOutput } from "./step-outputs.ts";
 import { checkName, deadlineOf, stepOptionsOf, valueOfJson } from "./step-values.ts";
 import { awaitSignal, resultOfWait } from "./step-signals.ts";
 import { sleep } from "./step-waits.ts";
+import { checkTakenJob } from "./taken-patches.ts";
 
 /** The reads and writes of a step. They commit together with its result. */
 export type StepTransaction = Tx;
@@ -316,7 +317,8 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
   async #afterSteps<V>(finish: () => Promise<V>): Promise<V> {
     const run = this.#runningStep === undefined ? this.#parts.run : null;
     if (run !== null) await finallyBegun;
-    const search = run?.beginStepsIfPatched();
+    const search =
+      this.#parts.run === null ? checkTakenJob(this.#parts.custody) : run?.beginStepsIfPatched();
     if (search) await search;
     const drained = run?.steps?.whenDrained();
     if (drained) await drained;
@@ -339,6 +341,8 @@ export class ResumableJob<T = Uint8Array, R = unknown> extends Job<T, R> {
       const checking = isFinal && run.steps?.checkPatches();
       if (checking) await checking;
     }
+    const taken = run === null && isFinal && checkTakenJob(this.#parts.custody);
+    if (taken) await taken;
     const steps = run?.steps ?? null;
     if (steps !== null) steps.isGivenUp = true;
     return end(steps);

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { ResumableJob } from "../../../../../../client/client.ts";
 import type { Lab } from "../../../../../../lab/simulate.ts";
-import { startWorker, story, until } from "../job-scene.ts";
+import { startWorker, story, taken, until } from "../job-scene.ts";
 import { relayedClient } from "../../../../../lab/relayed-client.ts";
 import { deployment, long } from "./deployment.ts";
 
@@ -182,6 +182,39 @@ story("old code without a new step neither ends nor fails a patched job", async 
   }
   await deploy((job) => first(job).then(() => approval(job)));
   assert.equal([await end(), await lab.kv.get("old")], ["denied", undefined]);
+});
+
+story("a program with `take` neither ends nor fails a patched job", async (lab) => {
+  const { jobs, deploy, waits, end } = await deployment(lab, []);
+  const worker = startWorker(jobs, approval);
+  await waits("approval");
+  await worker.stop();
+  await jobs.signal("j", "approval", "denied");
+  const { return: _, ...endings } = withoutSteps;
+  for (const [name, ending] of Object.entries(endings)) {
+    const job = (await jobs.take({ wait: "1m" })) as ResumableJob;
+    const ended = (ending(job) as Promise<unknown>).then(() => "ended", String);
+    assert.match(await ended, /patched\("new charge"\).*`work`/, name);
+  }
+  await deploy(approval);
+  assert.equal([await end(), await lab.kv.get("old")], ["denied", undefined]);
+});
+
+story("a program with `take` ends a job with a retired patch, and a failed job", async (lab) => {
+  const jobs = lab.kv.jobs("q");
+  for (const id of ["retired", "failed"]) await jobs.add("", { id, retry: [] });
+  const worker = startWorker(jobs, async (job) => {
+    if (job.id === "failed" && (await job.patched("p"))) return job.fail("no");
+    await job.retirePatch("p");
+    await job.waitFor("go", long);
+  });
+  await until(lab, async () => (await jobs.get("retired"))?.waitsFor?.includes("go"));
+  await until(lab, async () => (await jobs.get("failed"))?.state === "failed");
+  await worker.stop();
+  await jobs.signal("retired", "go");
+  for (const name of ["q", "q/failed"]) await (await taken(lab.kv.jobs(name))).finish();
+  for (const id of ["retired", "failed"])
+    assert.is((await jobs.get(id))?.state ?? "finished", "finished", id);
 });
 
 story("code without steps ends other jobs at once, and reads only stored steps", async (lab) => {
