@@ -37,10 +37,12 @@ export type Speller = (
 /** Yields stored values. If a key has these values in its first fields and a value in the next field, it yields such a key. */
 export type SampleSource = (equals: readonly FieldValue[]) => AsyncIterable<Entry>;
 
-/** Both functions return undefined if the schema rejects their argument. */
+/** `read` and `write` return undefined if the schema rejects their argument. */
 interface Probe {
   read(json: unknown): unknown;
   write(value: unknown): unknown;
+  /** Whether a put accepts the value, and stores no field for it. */
+  omits(value: unknown): boolean;
 }
 
 /** Undefined for `json()` without a schema, which stores all values as they are given. */
@@ -94,7 +96,7 @@ function checkedFormOf(
   const isUnusable = option !== "equals" && form !== undefined && !isSpellingOf(given, form);
   if (isUnusable || isAmbiguous(probe, given, form)) throw convertedError(field, option);
   if (option === "equals" && form === undefined && isNulledBlank(probe, given)) {
-    const detail = `\`${field}\` stores a blank text as null, which also selects every key without the field; handle a blank before the query, or ask for null`;
+    const detail = `\`${field}\` stores a blank text as null or not at all, which would select every key without the field; handle a blank before the query, or ask for null`;
     throw badArgument(detail, option);
   }
   if (typeof form !== "bigint") return form;
@@ -104,7 +106,9 @@ function checkedFormOf(
 
 /** Null is no spelling of a blank, because an empty parameter of a request would then select the keys without the field. */
 const isNulledBlank = (probe: Probe, given: unknown): boolean =>
-  typeof given === "string" && given.trim() === "" && probe.write(given) === null;
+  typeof given === "string" &&
+  given.trim() === "" &&
+  (probe.write(given) === null || probe.omits(given));
 
 function convertedError(field: string, option: string): KvError {
   const advice = "query by the stored form, through the same index of kv.typed(json(), prefix)";
@@ -230,6 +234,12 @@ function probeOf(conversion: Conversion<unknown>, path: Path, sample?: Sample): 
   return {
     read: (json) => attempt(() => contentOf(partAt(read(json), path)))?.value,
     write: (value) => attempt(() => partAt(write(value), path))?.value,
+    omits(value) {
+      // The schema of one field cannot write undefined. A schema that hides the field omits every value.
+      const isHidden = sample !== undefined && partAt(sample.value, path) === undefined;
+      const stored = attempt(() => partAt((sample ? write : read)(value), path));
+      return !isHidden && stored !== null && stored.value === undefined;
+    },
   };
 }
 

@@ -70,23 +70,46 @@ function partsOfZod3(definition: Zod3Definition): SchemaParts {
   };
 }
 
-interface ValibotSchema extends Pick<SchemaParts, "options"> {
+interface ValibotStep {
+  readonly kind: string;
   readonly type: string;
+  /** Its first step is the schema that it extends. */
+  readonly pipe?: readonly ValibotStep[];
+}
+
+interface ValibotSchema extends ValibotStep, Pick<SchemaParts, "options"> {
   readonly entries?: SchemaParts["fields"];
   readonly item?: StandardSchema;
   readonly wrapped?: StandardSchema;
-  readonly pipe?: readonly { readonly kind: string }[];
 }
 
-const partsOfValibot = ({ type, entries, item, wrapped, options, pipe }: ValibotSchema) => ({
-  fields: entries,
-  isOpen: type !== "object" && type !== "strict_object",
-  element: item,
-  isScalar: scalarTypes.has(type),
-  // The `options` of an enum are values.
-  options: wrapped ? [wrapped] : type === "union" || type === "variant" ? options : undefined,
-  rewrites: pipe?.slice(1).some(({ kind }) => kind === "transformation" || kind === "schema"),
-});
+/** The transformations of Valibot that turn a scalar into a scalar. */
+const scalarTransformations = new Set([
+  ...["trim", "trim_start", "trim_end", "to_lower_case", "to_upper_case", "normalize"],
+  ...["to_min_value", "to_max_value", "to_number", "to_bigint", "to_string", "to_date"],
+  ...["to_boolean", "parse_boolean", "brand", "flavor", "readonly", "guard"],
+]);
+
+const stepsOf = (step: ValibotStep): ValibotStep[] => step.pipe?.flatMap(stepsOf) ?? [step];
+
+function partsOfValibot(schema: ValibotSchema): SchemaParts {
+  const { type, entries, item, wrapped, options } = schema;
+  const isScalar = scalarTypes.has(type);
+  const changes = stepsOf(schema)
+    .slice(1)
+    .filter(({ kind }) => kind === "transformation" || kind === "schema");
+  const keepsScalar = (step: ValibotStep): boolean =>
+    isScalar && (scalarTypes.has(step.type) || scalarTransformations.has(step.type));
+  return {
+    fields: entries,
+    isOpen: type !== "object" && type !== "strict_object",
+    element: item,
+    isScalar,
+    // The `options` of an enum are values.
+    options: wrapped ? [wrapped] : type === "union" || type === "variant" ? options : undefined,
+    rewrites: !changes.every(keepsScalar),
+  };
+}
 
 interface ArkSchema extends StandardSchema {
   readonly props: readonly { readonly key: PropertyKey; readonly value: StandardSchema }[];

@@ -204,10 +204,11 @@ for (const [name, [a, written, ...asked]] of Object.entries(found)) {
 }
 
 const absentIfEmpty = z.preprocess((part) => part || undefined, lower.optional());
+const absentIfNone = z.preprocess((part) => (part === "none" ? undefined : part), lower.optional());
 
 const notFound: Record<string, [z.ZodType, written: unknown, asked: unknown]> = {
   "a fallback": [z.enum(["user"]).catch("user"), "user", "admin"],
-  "a missing field": [absentIfEmpty, undefined, ""],
+  "a missing field": [absentIfNone, undefined, "none"],
   "the default of an empty text": [absentIfEmpty.pipe(lower.default("guest")), "guest", ""],
   "the default of null": [lower.nullish().transform((role) => role ?? "guest"), "guest", null],
 };
@@ -286,6 +287,11 @@ story("a path leads neither through an array without brackets, nor into a text",
     mini.object({ o: mini.array(line), a: mini.enum(["x"]), n: mini.number() }),
     z3.object({ o: z3.array(z3.object({ sku: z3.string() })), a: z3.string(), n: z3.number() }),
     v.object({ o: v.array(v.object({ sku: v.string() })), a: v.string(), n: v.number() }),
+    v.object({
+      o: v.array(v.object({ sku: v.pipe(v.string(), v.trim()) })),
+      a: v.pipe(v.pipe(v.string(), v.toLowerCase()), v.string(), v.brand("a")),
+      n: v.pipe(v.number(), v.toMinValue(0)),
+    }),
     type({ o: type({ sku: "string" }).array(), a: "string | null", n: "number" }),
   ]) {
     assert.match((await kvErrorOf(indexOf(kv, typing, "o.sku"))).message, "use o[]");
@@ -298,6 +304,13 @@ story("a path leads neither through an array without brackets, nor into a text",
     ),
     z.object({ o: z.string().transform((sku) => ({ sku })) }),
     v.object({ o: v.pipe(v.string(), v.parseJson()) }),
+    v.object({ o: v.pipe(v.pipe(v.string(), v.parseJson()), v.readonly()) }),
+    v.object({
+      o: v.pipe(
+        v.string(),
+        v.transform((sku) => ({ sku })),
+      ),
+    }),
     type({ o: "unknown" }),
     type({ o: "string.json.parse" }),
   ])
@@ -325,6 +338,27 @@ story("a blank that is stored as null is rejected in an equality", async (kv) =>
   const { store, index } = await indexOf(kv, z.object({ b: lower.nullable() }), "b");
   await store.put("kept", { b: "" });
   assert.equal(await index.keys({ equals: [""] }).toArray(), ["kept"]);
+});
+
+story("a blank that is not stored is rejected in an equality", async (kv) => {
+  const a = z
+    .string()
+    .transform((text) => text.trim() || undefined)
+    .optional();
+  for (const typing of [z.object({ a }), opaque(z.object({ a }))]) {
+    const { store, index } = await indexOf(kv, typing, "a");
+    await store.put("ada", { a: "ada" });
+    await store.put("blank", { a: "" });
+    for (const blank of ["", " "])
+      assert.match((await kvErrorOf(index.count({ equals: [blank] }))).message, "ask for null");
+    assert.equal(await index.keys({ equals: [null] }).toArray(), ["blank"]);
+  }
+  const b = z.string().min(1).optional();
+  for (const typing of [z.object({ b }), opaque(z.object({ b }))]) {
+    const { store, index } = await indexOf(kv, typing, "b");
+    await store.put("ada", { b: "ada" });
+    assert.equal(await index.keys({ equals: [""] }).toArray(), []);
+  }
 });
 
 story("a new index needs a field that the schema or a stored value has", async (kv) => {
