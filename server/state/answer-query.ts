@@ -26,8 +26,11 @@ export function answerQuery(
   switch (query.type) {
     case "get":
       return { type: "get", row: rows.get(query.key) };
-    case "list":
-      return list(rows, query);
+    case "list": {
+      const page = list(rows, query);
+      const unsettled = query.withAddresses && viewOf(query)?.whyUnsettled?.(query, page, stored);
+      return unsettled ? { ...page, unsettled } : page;
+    }
     case "count":
       return viewOf(query)?.count?.(query, { shown: rows, stored }) ?? count(rows, query);
     case "transaction": {

@@ -28,7 +28,13 @@ import {
   type ReadMeta,
   type ReadOptions,
 } from "../../store/options.ts";
-import { abortedRead, badRequest, type Failure, type Result } from "../../store/failure.ts";
+import {
+  abortedRead,
+  badRequest,
+  staleFailure,
+  type Failure,
+  type Result,
+} from "../../store/failure.ts";
 import type { ReadMeter, RoomWait } from "../../budget/response-budget.ts";
 import type { CountAnswer, GetAnswer, KeyHistoryAnswer, ListAnswer } from "../../store/store.ts";
 import { historyBehind, lookUpAt, type PastReplica } from "./past-reads.ts";
@@ -255,6 +261,7 @@ export class RangeReads {
     const first = await this.#runSlice({ ...query, goneMax }, options);
     if (!first.ok) return first;
     assert(first.answer.type === "list", "the result is that of a list");
+    if (first.answer.unsettled !== undefined) return staleFailure(first.answer.unsettled);
     const { rows, prefixes } = first.answer;
     let { more, last, rest } = first.answer;
     let bytesLeft = query.bytesMax - bytesOf(rows);
@@ -277,6 +284,7 @@ export class RangeReads {
       const next = await this.#runSlice(asked, sliceOptionsOf(options), query.bytesMax - bytesLeft);
       if (!next.ok) return next;
       assert(next.answer.type === "list", "the result is that of a list");
+      if (next.answer.unsettled !== undefined) return staleFailure(next.answer.unsettled);
       if (next.revision !== first.revision) {
         const mayEnd = mayEndInGroup || (options.earlyEnd !== undefined && query.groups === null);
         return this.#list(query, options, mayEnd ? pageGoneMax : Infinity);

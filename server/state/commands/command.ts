@@ -246,6 +246,8 @@ export interface ListResult {
   readonly last: string | null;
   /** Set if the query stopped at `goneMax`: the part of the range that is left. */
   readonly rest: KeyRange | null;
+  /** Set if the reader must not get these rows, and must try again. It says why (`View.whyUnsettled`). */
+  readonly unsettled?: string;
 }
 
 export interface CountResult {

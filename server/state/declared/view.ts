@@ -9,7 +9,7 @@
  */
 
 import { domainTable } from "../../base/domain-tables.ts";
-import type { CountQuery, CountResult, Query } from "../commands/command.ts";
+import type { CountQuery, CountResult, ListQuery, ListResult, Query } from "../commands/command.ts";
 import type { Need, RangeNeed } from "../port/prefetch.ts";
 import type { RowReader, Rows } from "../rows/rows.ts";
 
@@ -23,6 +23,8 @@ export interface View {
     query: CountQuery,
     rows: { readonly shown: RowReader; readonly stored: Rows },
   ): CountResult;
+  /** For a list `withAddresses`. Null unless the page has rows that slices are about to change, and that must not be copied before. */
+  whyUnsettled?(query: ListQuery, page: ListResult, stored: RowReader): string | null;
   /** Each row of a scan takes a search, which may find nothing. So every page may end early. Default: false. */
   readonly isIndirect?: boolean;
   /** The rows to prefetch in place of `scan`, which passes at most `goneMax` deleted rows. */

@@ -9,8 +9,9 @@ import type { RowReader } from "../../../state/rows/rows.ts";
 import { JobListing } from "./job-listing.ts";
 import { isMigrating } from "./job-migration.ts";
 import { recordPrefix } from "./job-record.ts";
-import { duePrefixOf, mayBeOfJob, partsOfToken } from "./job-rows.ts";
+import { duePrefixOf, jobOfKey, jobOfValueKey, mayBeOfJob, partsOfToken } from "./job-rows.ts";
 import { JobView } from "./job-view.ts";
+import { hasOrphans } from "./orphans.ts";
 import { isAddress, namesParts } from "./part-addresses.ts";
 import { QueueParts } from "./queue-parts.ts";
 
@@ -35,6 +36,11 @@ export const jobReads: View = {
     if (listsJobs(query)) return new RedirectedReads(rows, new JobListing(rows));
     return query.type === "count" && query.withAddresses !== true ? rows : new JobView(rows);
   },
+  // An import would run such jobs. Any queue may have descendants of the jobs that a row of orphans names.
+  whyUnsettled: ({ keysOnly }, { rows }, stored) =>
+    !keysOnly && hasOrphans(stored) && rows.some(({ key }) => jobOfKey(key) ?? jobOfValueKey(key))
+      ? "the nodes are still cancelling the descendants of a job; try again"
+      : null,
   count(query, { shown, stored }) {
     const { range, onlyAddresses = false, withAddresses = false } = query;
     const keys = onlyAddresses ? countKeyedJobs(shown, query) : count(shown, query);

@@ -4,8 +4,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import * as v from "valibot";
 import { json, text, type Tx } from "../../../../../client/client.ts";
-import { ExportPages } from "../../../../../cmd/transfer/export-pages.ts";
 import type { Lab } from "../../../../../lab/simulate.ts";
+import { orphanSlices } from "../../../../../server/domains/jobs/operations-by-id.ts";
 import { Quota } from "../../../../../server/replica/loop/space/quota.ts";
 import { rejection } from "../../../../lab/relayed-client.ts";
 import { JobScene, testScene } from "../job-scene.ts";
@@ -143,14 +143,25 @@ story("no export has descendants that the nodes are about to cancel", async (lab
   assert.match((await rejection(listAt(revision))).message, "still cancelling");
 });
 
-test("an export checks a first page with jobs at its revision", async () => {
-  const list = async ({ revision }: { revision?: number }) =>
-    revision === 7
-      ? { ok: false, code: "bad_request", detail: "still cancelling" }
-      : { ok: true, revision: 7, rows: [{ key: "q/job/j" }] };
-  const source = { hasHistory: true, prefix: "", withJobs: true, revision: undefined };
-  const page = new ExportPages({ ...source, store: { list } as never }).pageAfter(null);
-  assert.match(await page.then(() => "exported", String), "still cancelling");
+story("a page of an export without a revision waits for the slices", async (lab) => {
+  await addTree(lab);
+  const { isDue } = orphanSlices;
+  const list = async (query: string) => {
+    const { bytes } = await lab.kv.request({ method: "GET", path: `/v1/kv?jobs=true&${query}` });
+    return new TextDecoder().decode(bytes).includes("leaves/job/");
+  };
+  Object.assign(orphanSlices, { isDue: () => false });
+  let page: Promise<boolean>;
+  try {
+    await lab.kv.jobs("q").cancelling("j").commit();
+    assert.equal([await list("prefix=leaves/&keys=true"), await list("prefix=x/")], [true, false]);
+    page = list("prefix=leaves/");
+    await lab.sleep("500ms");
+  } finally {
+    Object.assign(orphanSlices, { isDue });
+  }
+  await lab.kv.put("later", "");
+  assert.is(await page, false);
 });
 
 story("a cancellation that does not commit, or spares the children, leaves them", async (lab) => {
