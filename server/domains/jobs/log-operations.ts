@@ -212,7 +212,7 @@ export const jobRejections: Rejections<"jobs"> = {
     code: 40,
     field: "queues",
     text: (name) =>
-      `the range has jobs, steps, results or settings of the queue ${name}; give \`queues\` the value "keep" to delete only keys, or "delete" to delete the queues too`,
+      `the range has jobs, steps, results, records or settings of the queue ${name}; give \`queues\` the value "keep" to delete only keys, or "delete" to delete the queues too`,
   },
   queueIsMoving: {
     code: 41,

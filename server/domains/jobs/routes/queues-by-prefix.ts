@@ -57,7 +57,7 @@ async function queuesIn({ port, node }: Reach, part: ListedPart) {
 
 const listedQueue = namedObject("ListedQueue", { name: v.string() });
 
-const listQueues = operation({
+export const listQueues = operation({
   id: "listQueues",
   summary: "Lists the queues that have jobs, schedules, results, records or settings",
   description: "A page may be short or empty, and only a page without a `cursor` is the last one.",

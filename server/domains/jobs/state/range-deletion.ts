@@ -1,7 +1,7 @@
 /**
  * The deletion of a range, as far as it concerns queues. A deletion of keys deletes no job and no part by accident:
  *
- * | `addresses` | a range that holds jobs or parts |
+ * | `addresses` | a range that holds jobs or parts, or a whole queue with recaps |
  * |---|---|
  * | missing | is rejected, unless it is the range of all keys. Then it counts as `delete` |
  * | `keep` | loses only the keys of users |
@@ -20,7 +20,7 @@ import { dueKey, jobOfKey, jobOfValueKey, mayBeOfJob, tokenOf } from "./job-rows
 import { prefixesIn, queueOfPrefix, tokensIn } from "./job-view.ts";
 import { jobWithPage } from "./key-collisions.ts";
 import { isAddress, partAt, partRangeOf, queueOfAddress } from "./part-addresses.ts";
-import { eraseRecapsInRange } from "./recap-ranges.ts";
+import { eraseRecapsInRange, firstQueueWithRecaps } from "./recap-ranges.ts";
 import type { JobReader } from "./stored-jobs.ts";
 
 const onlyKeys = { reverse: false, keysOnly: true, indexOnly: true, onlyKeys: true };
@@ -35,7 +35,10 @@ export function runRangeDeletion(
   if (isHidden(range.start)) return null;
   const isEverything = range.start === firstKey && range.end === afterEveryKey;
   const choice = addresses ?? (isEverything ? "delete" : null);
-  const queue = choice === null ? firstQueueIn(rows, jobsIn(rows), range) : null;
+  const queue =
+    choice === null
+      ? (firstQueueIn(rows, jobsIn(rows), range) ?? firstQueueWithRecaps(rows, range))
+      : null;
   if (queue !== null) return rejected("queueInRange", queue);
   const keys = keysToDelete(operation, choice, run);
   if (!Array.isArray(keys)) return keys;

@@ -70,10 +70,30 @@ function erasePart(scope: SheetScope, erasure: RangeErasure): RangeErasure | nul
   return null;
 }
 
-/** The queues with recaps that the range may cover, in order. A name may precede the range, as `mail` precedes `mail/`. */
-function queuesNear(rows: RowReader, { range, from }: RangeErasure, count: number): string[] {
-  const preceding = Array.from({ length: range.start.length }, (_, at) => range.start.slice(0, at))
-    .filter((queue) => compareKeys(queue, from) >= 0 && coversQueue(range, queue))
+/** A queue whose recaps a deletion of the range would erase. Null if there is none. */
+export function firstQueueWithRecaps(rows: RowReader, range: KeyRange): string | null {
+  // The range covers each name within it, except the beginnings of its end.
+  const near = (count: number) => queuesNear(rows, { range, from: "" }, count);
+  const isCovered = (queue: string): boolean => coversQueue(range, queue);
+  const [first] = near(1);
+  if (first === undefined || isCovered(first)) return first ?? null;
+  return near(range.end.length + 1).find(isCovered) ?? null;
+}
+
+/** The names before a range that it covers, as `mail/` covers `mail`. */
+export const namesBefore = (range: KeyRange): string[] =>
+  Array.from({ length: range.start.length }, (_, at) => range.start.slice(0, at)).filter((queue) =>
+    coversQueue(range, queue),
+  );
+
+/** The queues with recaps that the range may cover, in order. */
+function queuesNear(
+  rows: RowReader,
+  { range, from }: Omit<RangeErasure, "revision">,
+  count: number,
+): string[] {
+  const preceding = namesBefore(range)
+    .filter((queue) => compareKeys(queue, from) >= 0)
     .filter((queue) => rows.revisions(recapHeadPrefix + queue) !== null);
   const start = recapHeadPrefix + (compareKeys(from, range.start) > 0 ? from : range.start);
   const heads = firstKeysIn(rows, { start, end: recapHeadPrefix + range.end }, count);

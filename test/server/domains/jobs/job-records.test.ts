@@ -220,6 +220,17 @@ testScene("a range erases the records of the queues that it deletes whole", asyn
   assert.equal(hiddenKeys(scene), []);
 });
 
+testScene("a range that would leave the records of a queue needs `queues`", async (scene) => {
+  await cancelIn(scene, "t/q");
+  const deleting = (query: string) => scene.ask("DELETE", `/v1/kv?${query}`);
+  for (const query of ["prefix=t/", "prefix=t/q", "prefix=t/q/", "start=s&end=u"])
+    assert.match(String((await deleting(query)).json["detail"]), 'queue "t/q"', query);
+  for (const query of ["prefix=t/q/x", "prefix=t/q2", "start=s&end=t/q.", "prefix=t/&queues=keep"])
+    assert.is((await deleting(query)).status, 200, query);
+  await deleting("prefix=t/&queues=delete");
+  assert.is((await deleting("prefix=t/")).status, 200);
+});
+
 testScene("many records reject no deletion, show no more, and go in slices", async (scene) => {
   const { sheets } = removedMax;
   removedMax.sheets = 2;

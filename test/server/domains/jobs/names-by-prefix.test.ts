@@ -134,4 +134,14 @@ test("the client lists and deletes on all shards, above the quota", () =>
     }
   }));
 
+test("`delrange` names a queue that has only records", async () => {
+  const prompt = new LineExecutor(new PromptStore(), () => 0);
+  const run = async (line: string) => JSON.stringify(await prompt.execute(line, { columns: null }));
+  for (const line of ["job add t/q v --id j", "job cancel t/q j"]) await run(line);
+  for (const prefix of ["t/", "t/q", "t/q/"])
+    assert.match(await run(`delrange ${prefix} --queues keep`), "these queues stay: t/q", prefix);
+  for (const prefix of ["t/q/x", "t/q2"])
+    assert.not.match(await run(`delrange ${prefix} --queues keep`), "stay", prefix);
+});
+
 test.run();
