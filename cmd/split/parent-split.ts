@@ -159,6 +159,7 @@ class ParentSplit {
       child: (shard) => this.#rowsOf(shard),
       shardOf: (key) => shardIn(plan.layout, key),
       movedTo,
+      hasRenames: plan.renames.names.size > 0,
       newName: (name) => plan.renames.queue(name),
       renamed: (row) => plan.renames.data(row),
       addAddress: (row, moreBytes) => survey.addAddress(row, moreBytes),

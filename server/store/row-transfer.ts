@@ -110,6 +110,7 @@ export interface Split {
   shardOf(key: string): number;
   /** A revision, a lease or a lock token in a child. */
   movedTo<T extends number>(shard: number, revision: T): T;
+  readonly hasRenames: boolean;
   /** The name after the renames that the user has asked for. */
   newName(name: string): string;
   /** The data of a queue, at its address, after these renames. Its value may have new names too. */

@@ -179,6 +179,7 @@ const signalOf = (storedMs: number): TransactionOperation => ({
   ...{ op: "signalById", queue: "q", id: "j" },
   line: lineOf({ kind: "signal", name: "a", at: 0, storedMs }),
 });
+const childrenLine = '{"name":"a","at":0,"kind":"children","queue":"k","ids":["c"]}\n';
 const waitLine = '{"name":"a","at":0,"kind":"wait","untilMs":1}\n';
 
 /** Only an entry before `release-3` rejects it. */
@@ -207,7 +208,12 @@ const newestRejections: readonly (readonly TransactionOperation[])[] = [
   [...[1, 2].map(reusing), signalOf(0)],
   [
     ...Array.from({ length: 65 }, (_, at) => reusing(at)),
-    { op: "cancelById", queue: "q", id: "j", children: true, wallMs: 1 },
+    { op: "cancelById", queue: "q", id: "j", children: true, wallMs: 1, writable: null },
+  ],
+  [
+    reusing(1),
+    putOf(pageKey("q", reusedId(1), 0), childrenLine),
+    { op: "cancelById", queue: "q", id: "j", children: true, wallMs: 1, writable: ["q/"] },
   ],
   [reusing(1), putOf(pageKey("q", reusedId(1), 0), waitLine), signalOf(2)],
 ];

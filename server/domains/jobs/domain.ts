@@ -18,11 +18,13 @@ import { jobCondition } from "./store/requested-jobs.ts";
 import { recapRows } from "./recap-rows.ts";
 import { recapOperations } from "./state/recap-operations.ts";
 import { recapSlices } from "./store/recap-slices.ts";
+import { port } from "./store/port.ts";
 import { queuesInRange } from "./routes/queues-in-range.ts";
 
 export const jobs: Domain = {
   name: "jobs",
   namedData: queuesInRange,
+  port,
   quota: jobQuota,
   rows: [...jobRows, ...recapRows],
   isReadOften: isPageOfSteps,

@@ -1,6 +1,7 @@
 /** The log operations with which a transaction signals or cancels a job (`state/jobs-by-id.ts`), and the slices that follow. */
 
 import { jobNameBytesMax } from "../../../client/wire/job-options.ts";
+import { prefixesMax } from "../../api/access/rights.ts";
 import type { SliceKind } from "../../replica/loop/slices.ts";
 import type { Rejections } from "../../replica/requests/rejection-text.ts";
 import * as codec from "../../state/commands/codecs.ts";
@@ -20,6 +21,7 @@ type OfQueue = { readonly queue: string };
 
 const { flag } = codec;
 const named = { queue: codec.key, id: codec.text(jobNameBytesMax) };
+const writable = codec.orNull(codec.list(prefixesMax, codec.key));
 
 const onJobsOfId = (subject: string) => ({
   ...rehearsedJob,
@@ -40,7 +42,9 @@ export const operationsById: LogOperations<OperationById> = {
   },
   cancelById: {
     ...onJobsOfId("a cancellation in a transaction"),
-    forms: [{ code: 56, fields: { ...named, children: flag, wallMs: codec.count(neverMs) } }],
+    forms: [
+      { code: 56, fields: { ...named, children: flag, wallMs: codec.count(neverMs), writable } },
+    ],
     result: { code: 56, fields: { cancelled: flag } },
     run: cancelById,
     mostBytes: addsNothing,
@@ -76,6 +80,12 @@ export const rejectionsById: Rejections<"jobsById"> = {
     field: "name",
     text: () =>
       "the wait for this signal has timed out, so the job goes on without it; commit without the signal, or not at all",
+  },
+  childrenForbidden: {
+    code: 58,
+    field: "children",
+    text: (name) =>
+      `the token may not write the queue ${name}, in which the job has just added children; give it \`write\` on that queue, or set \`children\` to false`,
   },
 };
 

@@ -50,6 +50,11 @@ const withRecord: PlacesOf = (row, split, name) => {
 
 const asOrphans: PlacesOf = (row, split, name) => {
   const orphans = orphansIn(row);
+  // The prefixes of the token do not follow the new names.
+  if (orphans.writable !== null && split.hasRenames)
+    split.addProblem(
+      "the nodes are still cancelling the descendants of a job; split again in a moment",
+    );
   const value = orphansBytes({ ...orphans, parentQueue: split.newName(orphans.parentQueue) });
   return withQueue({ ...row, value }, split, name);
 };

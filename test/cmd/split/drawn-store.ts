@@ -219,7 +219,9 @@ export class DrawnStore {
     const { shard, id, token } = this.#takenJob(queue, utf8Bytes("parent"));
     const line = lineOf({ kind: "children", name: "c", at: 0, queue, link: "l", ids: [`${id}c`] });
     shard.run(written({ op: "appendStep", queue, token, isSignal: false, line }));
-    shard.run(written({ op: "cancelById", queue, id, children: true, wallMs: firstDateMs }));
+    shard.run(
+      written({ op: "cancelById", queue, id, children: true, wallMs: firstDateMs, writable: null }),
+    );
   }
 
   /** One entry removes only 4 MiB of recaps. */

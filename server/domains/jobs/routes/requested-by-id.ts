@@ -14,6 +14,7 @@ import { badRequest, notApplied, type Failure } from "../../../store/failure.ts"
 import { optionalField, type ValuesOf } from "../../../store/field.ts";
 import { endReading, Fields } from "../../../store/format/json-fields.ts";
 import { parseRequestJson } from "../../../store/format/request-json.ts";
+import type { CancelById } from "../state/jobs-by-id.ts";
 import { lineOf } from "../state/step-pages.ts";
 import { checkRights, hasSteps } from "../store/child-cancelling.ts";
 import { jobIdField } from "../store/job-fields.ts";
@@ -101,10 +102,15 @@ function storedValue(json: string): string | null {
   return isValid && isPlain ? (valueJsonIn(`{"value":${json}}`) ?? null) : null;
 }
 
-function loggedForm(each: RequestedOperation, wallMs: number): RequestedOperation {
+type RequestFacts = Pick<CancelById, "wallMs" | "writable">;
+
+function loggedForm(
+  each: RequestedOperation,
+  { wallMs, writable }: RequestFacts,
+): RequestedOperation {
   if (isCancel(each)) {
     const { queue, id, children = true } = each;
-    return { op: "cancelById", queue, id, children, wallMs };
+    return { op: "cancelById", queue, id, children, wallMs, writable: children ? writable : null };
   }
   if (!isSignal(each)) return each;
   const { queue, id, name, value } = each;
@@ -115,17 +121,17 @@ function loggedForm(each: RequestedOperation, wallMs: number): RequestedOperatio
 /** Replaces each `signalJob` and `cancelJob` by its operation for the log. */
 export const withOperationsById = (
   sent: RequestedTransaction,
-  wallMs: number,
+  facts: RequestFacts,
 ): RequestedTransaction => ({
   ...sent,
-  then: sent.then.map((each) => loggedForm(each, wallMs)),
-  otherwise: sent.otherwise.map((each) => loggedForm(each, wallMs)),
+  then: sent.then.map((each) => loggedForm(each, facts)),
+  otherwise: sent.otherwise.map((each) => loggedForm(each, facts)),
 });
 
 export const namesJobs = ({ then, otherwise }: RequestedTransaction): boolean =>
   [then, otherwise].some((side) => side.some((each) => isSignal(each) || isCancel(each)));
 
-/** The slices have no token, so the request needs the right on the queues of all descendants. */
+/** The commit checks only the children of the job, so this walk checks the right on the queues of all descendants. */
 async function rightsProblem({ queue, id }: RequestedCancel, reach: Reach) {
   const access = accessTo(queue, reach);
   const found = await findJobsToCancel(access, id);

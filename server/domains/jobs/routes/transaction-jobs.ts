@@ -21,7 +21,13 @@ import {
   withOperationsById,
 } from "./requested-by-id.ts";
 
-const standIns = { nowMs: 0, wallMs: 0, ids: { next: () => "0" }, newLink: () => "0" };
+const standIns = {
+  nowMs: 0,
+  wallMs: 0,
+  ids: { next: () => "0" },
+  newLink: () => "0",
+  writable: null,
+};
 
 export const jobTranslation: Translation = {
   operations: { ...requestedJobOperations, ...requestedById },
@@ -29,7 +35,8 @@ export const jobTranslation: Translation = {
     checkJobs(fields, sent);
     checkSignals(fields, sent);
   },
-  outline: (sent) => withPutsOfJobs(namesJobs(sent) ? withOperationsById(sent, 0) : sent, standIns),
+  outline: (sent) =>
+    withPutsOfJobs(namesJobs(sent) ? withOperationsById(sent, standIns) : sent, standIns),
   async logged(all, { port, node }, pathOf) {
     const clocks = await recentClocks(port.store, node);
     if ("ok" in clocks) return clocks;
@@ -46,7 +53,9 @@ export const jobTranslation: Translation = {
       if (!namesJobs(sent)) continue;
       const checked = await checkedById(sent, { port, node }, pathOf(at));
       if ("ok" in checked) return checked;
-      forms[at] = withOperationsById(checked, clocks.wallMs);
+      const rights = await port.jobs.writable();
+      if (!rights.ok) return notApplied(rights);
+      forms[at] = withOperationsById(checked, { wallMs: clocks.wallMs, writable: rights.prefixes });
     }
     return forms;
   },

@@ -14,7 +14,12 @@ import { jobsIn } from "./job-access.ts";
 import { recordKeyOf, type Job } from "./job-record.ts";
 import { failedQueue } from "./job-rows.ts";
 import { addSignal, laterSignalBytesMax } from "./job-signals.ts";
-import { cancelJobNow, orphanChildren } from "./orphans.ts";
+import {
+  cancelJobNow,
+  forbiddenQueueOf,
+  orphanChildren,
+  type WritablePrefixes,
+} from "./orphans.ts";
 import { firstIdIn, idInKeys, isNewerId, rangesOfStem, stemOf } from "./reused-ids.ts";
 import { recordIn, removePages, StepPages } from "./step-pages.ts";
 
@@ -29,7 +34,7 @@ declare module "../../../state/commands/transaction.ts" {
 
 declare module "../../../state/commands/rejection.ts" {
   interface RejectionReasons {
-    readonly jobsById: "severalJobs" | "tooManyJobs" | "waitOver";
+    readonly jobsById: "severalJobs" | "tooManyJobs" | "waitOver" | "childrenForbidden";
   }
 }
 
@@ -54,6 +59,8 @@ export interface CancelById extends NamedJobs {
   readonly children: boolean;
   /** The time of day, as the node that has got the request knows it. */
   readonly wallMs: number;
+  /** Only descendants below these prefixes are cancelled. */
+  readonly writable: WritablePrefixes;
 }
 
 interface SignalResult {
@@ -126,7 +133,7 @@ export function signalById(
 }
 
 export function cancelById(
-  { op, queue, id, children, wallMs }: CancelById,
+  { op, queue, id, children, wallMs, writable }: CancelById,
   run: TransactionRun,
 ): CancelResult | Failed {
   const { rows } = run;
@@ -134,8 +141,13 @@ export function cancelById(
   if (queued.length > cancelledMax) return rejected("tooManyJobs", null, cancelledMax);
   const failed = queued.length > 0 ? [] : jobsWithId(rows, { queue: failedQueue(queue), id }, 1);
   const jobs = [...queued, ...failed.slice(0, failed[0]?.id === idInKeys(id) ? 2 : 1)];
+  for (const job of children && writable !== null ? jobs : []) {
+    const forbidden = forbiddenQueueOf(new StepPages(rows, queue, job.id), writable);
+    if (forbidden !== undefined) return rejected("childrenForbidden", forbidden);
+  }
   for (const job of jobs) {
-    if (children) orphanChildren(run, new StepPages(rows, queue, job.id), { queue, wallMs });
+    if (children)
+      orphanChildren(run, new StepPages(rows, queue, job.id), { queue, wallMs, writable });
     cancelJobNow(run, job, wallMs);
     // A job that this transaction adds with the id must not inherit the signals.
     removePages(rows, queue, job.id);

@@ -10,6 +10,7 @@
 import type { StepRecord } from "../../../../client/wire/step-records.ts";
 import { jobToken, partsOfToken } from "../state/job-rows.ts";
 import { jobStateIn } from "../state/job-state.ts";
+import { unendedChildren } from "../state/orphans.ts";
 import { linesIn } from "../state/step-pages.ts";
 import { hashOfLink } from "../state/step-records.ts";
 import type { Failure } from "../../../store/failure.ts";
@@ -54,12 +55,7 @@ async function openChildren(
   if ("ok" in pages) return pages;
   const records = recordsIn(pages.flatMap((page) => [...linesIn(page)]));
   onSteps?.(queue, records);
-  const ended = new Set(
-    records.flatMap(({ kind, name, at }) => (kind === "child" ? `${at} ${name}` : [])),
-  );
-  return records.flatMap(({ name, at, link, queue: own, ids = [] }) => {
-    if (own === undefined) return [];
-    const open = ids.filter((_, nth) => !ended.has(`${at + nth} ${name}`));
+  return unendedChildren(records).flatMap(({ link, queue: own, ids: open }) => {
     const parts: ChildPart[] = [];
     while (open.length > 0)
       parts.push({ queue: own, parentQueue: queue, link, ids: open.splice(0, partJobsMax) });

@@ -2,14 +2,19 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { transactionOf } from "../../../../server/state/commands/transaction.ts";
 import { JobScene } from "./job-scene.ts";
+
+function childrenBody(queue: string, token: string, childQueue: string) {
+  const record = { op: "putStep", queue, token, kind: "children", name: childQueue, total: 2 };
+  const child = { op: "addJob", queue: childQueue, value: "v" };
+  return { then: [{ ...record, at: 0 }, child, child] };
+}
 
 /** Takes a job, which adds two children. Resolves to its token. */
 async function addChildren(scene: JobScene, queue: string, childQueue: string): Promise<string> {
   const token = String((await scene.take(queue))?.["token"]);
-  const record = { op: "putStep", queue, token, kind: "children", name: "all", at: 0, total: 2 };
-  const child = { op: "addJob", queue: childQueue, value: "v" };
-  await scene.ok("POST", "/v1/txn", { then: [record, child, child] });
+  await scene.ok("POST", "/v1/txn", childrenBody(queue, token, childQueue));
   return token;
 }
 
@@ -43,5 +48,63 @@ for (const state of ["taken", "failed"])
       [],
     );
   });
+
+/** `j` of `q` has children in `kids`. The token may write only names with `q/` and `kids`. */
+async function sceneWithToken() {
+  const scene = new JobScene();
+  await scene.add("q", "v", { id: "j" });
+  const ofParent = await addChildren(scene, "q", "kids");
+  const ofChild = String((await scene.take("kids"))?.["token"]);
+  const headersFor = async (name: string, write: string[]) => {
+    const made = await scene.store.tokens.create({ name, rights: { write } });
+    return { authorization: `Bearer ${made.ok ? made.text : ""}` };
+  };
+  const [all, own] = [await headersFor("all", [""]), await headersFor("own", ["q/", "kids"])];
+  /** `meanwhile` runs between the check of the rights and the commit. */
+  const cancel = async (meanwhile: () => Promise<unknown>, headers = own) => {
+    const transact = scene.store.transact.bind(scene.store);
+    scene.store.transact = async (sent, options) => {
+      if (sent.then[0]?.op === "cancelById") await meanwhile();
+      return transact(sent, options);
+    };
+    const then = [{ op: "cancelJob", queue: "q", id: "j" }];
+    const { json } = await scene.ask("POST", "/v1/txn", { then }, headers);
+    await transact(transactionOf([], { op: "cancelOrphans" }));
+    const left = [...scene.keys.keys()].flatMap((key) => /^(\w+)\/due\/[^_]/.exec(key)?.[1] ?? []);
+    return { detail: String(json["detail"]), left: [...new Set(left)].sort() };
+  };
+  const addBelow = (queue: "q" | "kids", childQueue: string) => {
+    const body = childrenBody(queue, queue === "q" ? ofParent : ofChild, childQueue);
+    return scene.ok("POST", "/v1/txn", body, all);
+  };
+  return { scene, all, cancel, addBelow };
+}
+
+test("a transaction is rejected if the parent has just got children beyond the token", async () => {
+  const { cancel, addBelow } = await sceneWithToken();
+  const { detail, left } = await cancel(() => addBelow("q", "other"));
+  assert.equal(left, ["kids", "other", "q"]);
+  assert.match(detail, /may not write the queue "other"/);
+});
+
+test("the slices cancel later descendants only where the token may write", async () => {
+  const { cancel, addBelow } = await sceneWithToken();
+  const { left } = await cancel(async () => {
+    for (const childQueue of ["other", "kids2"]) await addBelow("kids", childQueue);
+    await addBelow("q", "kids3");
+  });
+  assert.equal(left, ["other"]);
+});
+
+test("a token for all keys cancels later children, and ended children need no right", async () => {
+  const whole = await sceneWithToken();
+  assert.equal((await whole.cancel(() => whole.addBelow("q", "other"), whole.all)).left, []);
+  const { scene, all, cancel, addBelow } = await sceneWithToken();
+  await addBelow("q", "other");
+  const { jobs } = await scene.ok("POST", "other/next", { take: 2 }, all);
+  const finish = (jobs as { token: string }[]).map(({ token }) => token);
+  await scene.ok("POST", "other/next", { finish, take: 0 }, all);
+  assert.equal((await cancel(async () => {})).left, []);
+});
 
 test.run();
