@@ -1,4 +1,4 @@
-/** The work for a job, a count or a list does not grow with the idle workers, the delayed jobs or the groups of its queue. */
+/** The work for a job, a count or a list does not grow with the idle workers, the delayed jobs, the groups or the records of its queue. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -52,6 +52,19 @@ async function readsOf(work: () => Promise<unknown>): Promise<number> {
   await work().finally(() => (MapRows.prototype.get = get));
   assert.ok(count > 0, "the reads are counted");
   return count;
+}
+
+/** The number of rows that `work` reads by their keys or in scans. */
+async function rowsOf(work: () => Promise<unknown>): Promise<number> {
+  const scan = Reflect.get(MapRows.prototype, "scan");
+  let count = 0;
+  MapRows.prototype.scan = function* (...given) {
+    for (const row of scan.apply(this, given)) {
+      count++;
+      yield row;
+    }
+  };
+  return (await readsOf(work).finally(() => (MapRows.prototype.scan = scan))) + count;
 }
 
 testScene("each job wakes only the worker that has waited longest", async (scene) => {
@@ -187,6 +200,27 @@ test("a job of a group reads about as many rows beside twenty times the groups",
   }
   const [few = 0, many = 0] = reads;
   assert.ok(many < 1.5 * few, reads.join());
+});
+
+test("a job reads about as many rows beside ten times the records, also at their bound", async () => {
+  const rows: number[][] = [];
+  for (const count of [20, 200]) {
+    const scene = new JobScene();
+    const work = async (id: string): Promise<void> => {
+      await scene.add("q", "", { id });
+      await scene.ok("DELETE", `q/${String((await scene.take("q"))?.["token"])}`);
+    };
+    for (let nth = 0; nth < count; nth++) await work(`j${nth}`);
+    const below = await rowsOf(() => work("below"));
+    const { bytes } = (await scene.ok("GET", "q/status"))["records"] as { bytes: number };
+    await scene.ok("PUT", "q/records", { bytes });
+    rows.push([below, await rowsOf(() => work("at"))]);
+  }
+  const [few = [], many = []] = rows;
+  assert.ok(
+    many.every((count, at) => count < 1.5 * (few[at] ?? 0)),
+    rows.join(" "),
+  );
 });
 
 test.run();

@@ -17,6 +17,7 @@ import { DrawnCommands, transactionWith } from "./drawn-job-commands.ts";
 import { inKeyForm } from "./key-form.ts";
 import { checkRecords } from "./record-checks.ts";
 import { DebounceOrder, rareCases, RecordRules, recordsIn } from "./record-rules.ts";
+import { seeds } from "./seeds.ts";
 
 const [seedCount, stepCount] = [60, 150];
 
@@ -75,7 +76,7 @@ class DebounceRun {
 
 test("debounced jobs run in the order of their values, and all of them end", () => {
   const rules = new RecordRules(rareCases);
-  for (let seed = 1; seed <= seedCount; seed++) {
+  for (const seed of seeds(seedCount)) {
     try {
       new DebounceRun(seed % 2 === 0 ? rules : null).run(new SeededRandom(seed));
     } catch (cause) {

@@ -7,6 +7,7 @@ import type { Command } from "../../../../../server/state/commands/command.ts";
 import {
   jobOfKey,
   jobValueKey,
+  partsOfToken,
   tokenAt,
   tokenOf,
 } from "../../../../../server/domains/jobs/state/job-rows.ts";
@@ -24,6 +25,8 @@ import {
   triedState,
   untriedState,
 } from "../../../../../server/domains/jobs/state/job-state.ts";
+import { lineageOf } from "../../../../../server/domains/jobs/state/recaps.ts";
+import { hashOfLink } from "../../../../../server/domains/jobs/state/step-records.ts";
 import { sheetsOf } from "../../../../../server/domains/jobs/state/sheet-codec.ts";
 import { lineOf } from "../../../../../server/domains/jobs/state/step-pages.ts";
 import type { JobOptions } from "../../../../../server/domains/jobs/store/job-port.ts";
@@ -67,6 +70,8 @@ export class DrawnCommands {
   hasMixedIds = true;
   /** Whether every new job is debounced, and no program deletes or rewrites jobs. So the jobs of an id meet often. */
   hasOnlyDebounces = false;
+  /** The secrets of the children so far. */
+  readonly #links: string[] = [];
   readonly #random: SeededRandom;
   #jobs: readonly DrawnJob[] = [];
   #nowMs = 0;
@@ -105,6 +110,53 @@ export class DrawnCommands {
       { op: "shedRecaps" },
     ];
     return transactionWith([], random.pick(operations));
+  }
+
+  /** Adds children, signals or cancels an id, or erases the recaps of children. `keys` are those of the stored rows. */
+  onTrees(rows: readonly Row[], nowMs: number, keys: readonly string[]): TransactionCommand {
+    [this.#jobs, this.#nowMs] = [jobsIn(rows, nowMs), nowMs];
+    const [random, prefix] = [this.#random, sheetsOf(queue)];
+    const taken = this.#job((job) => job.queue === queue && job.state.isTaken === true);
+    const kind = random.below(12);
+    if (kind < 5) return taken === undefined ? this.#taking() : this.#addingChildren(taken);
+    if (kind < 7) return this.#taking();
+    if (kind === 7) {
+      const sheets = keys.flatMap((key) =>
+        key.startsWith(prefix) ? key.slice(prefix.length) : [],
+      );
+      const links = this.#links.filter(() => random.below(2) === 0);
+      const lineages = links.map((link) => lineageOf(queue, hashOfLink(link)));
+      return transactionWith([], { op: "eraseChildRecaps", queue, lineages, sheets });
+    }
+    const stepped = this.#jobs.filter(({ state }) => state.clearedLeases !== undefined);
+    const named =
+      this.#job((job) => stepped.some(({ state }) => state.parent?.id === job.id)) ??
+      this.#job((job) => stepped.includes(job));
+    const id = named && random.below(3) > 0 ? (named.state.id ?? named.id) : `j${random.below(12)}`;
+    const line = lineOf({ kind: "signal", name: `s${++this.#count}`, at: 0, storedMs: nowMs });
+    const writable = random.below(4) === 0 ? null : random.pick([["q/"], ["q/"], ["q/", "kids/"]]);
+    const operation: TransactionOperation =
+      kind === 8
+        ? { op: "signalById", queue, id, line }
+        : { op: "cancelById", queue, id, children: random.below(4) > 0, wallMs: nowMs, writable };
+    return transactionWith([], operation, ...(random.below(8) === 0 ? [failing] : []));
+  }
+
+  /** Children in the queue `kids` are never taken. The others come first, so that they get children of their own. */
+  #addingChildren({ id, token, state }: DrawnJob): TransactionCommand {
+    const link = `l${++this.#count}`;
+    const childQueue = this.#random.pick(
+      state.parent ? [queue, "kids"] : [queue, queue, queue, "kids"],
+    );
+    const adds = [0, 1].map((at) => ({
+      ...this.#putJob("", { priority: 2, parent: { queue, id, link, at } }),
+      queue: childQueue,
+    }));
+    const ids = adds.map((each) => partsOfToken(each.token)?.id ?? "");
+    const children = { queue: childQueue, link: hashOfLink(link), ids };
+    const line = lineOf({ kind: "children", name: link, at: 0, ...children });
+    this.#links.push(link);
+    return transactionWith([], { op: "appendStep", queue, token, isSignal: false, line }, ...adds);
   }
 
   /** One add for each id of `hasOnlyDebounces`. */

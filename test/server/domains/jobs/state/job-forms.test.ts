@@ -30,6 +30,7 @@ import { checkRecords } from "./record-checks.ts";
 import { DebounceOrder, RecordRules, recordsIn } from "./record-rules.ts";
 import { partMigrationKey } from "../../../../../server/domains/jobs/state/part-migration.ts";
 import { addressOf } from "../../../../../server/state/rows/addressed-rows.ts";
+import { seeds } from "./seeds.ts";
 
 /** Keeps the bytes of each put, as a replica does until its next flush. So the caches of records and orders know them. */
 class UnflushedRows extends MapRows {
@@ -237,7 +238,7 @@ test("jobs behave alike as keys, as records and during their migration, and leav
   Object.assign(sliceLimits, { keys: 7, jobs: 2 });
   try {
     const rules = new RecordRules();
-    for (let seed = 1; seed <= seedCount; seed++) new Comparison(seed, rules).run();
+    for (const seed of seeds(seedCount)) new Comparison(seed, rules).run();
     // Each new kind of draw changes all runs, so a rare case may need further seeds.
     for (let seed = seedCount + 1; rules.unreached.size > 0 && seed <= 2 * seedCount; seed++)
       new Comparison(seed, rules).run();

@@ -44,6 +44,7 @@ import { keyedFeatures } from "../../../state/earlier-features.ts";
 import { firstTokenOf, putJobInOrder } from "../../../../../server/domains/jobs/store/new-jobs.ts";
 import { inKeyForm } from "./key-form.ts";
 import type { NextJobsResult } from "../../../../../server/domains/jobs/state/job-operations.ts";
+import { seeds } from "./seeds.ts";
 
 const idOf = (token: string): string => partsOfToken(token)?.id ?? "";
 
@@ -307,7 +308,7 @@ class Story {
 }
 
 test("groups keep their order and their limits, strand no job, and leave no row", () => {
-  for (let seed = 1; seed <= 60; seed++) {
+  for (const seed of seeds(60)) {
     try {
       new Story(seed).run();
     } catch (cause) {

@@ -34,6 +34,8 @@ import { Overlay } from "../../../../../server/state/rows/rows.ts";
 import { rulesIn } from "../../../../../server/state/rules.ts";
 import { DrawnCommands, transactionWith } from "./drawn-job-commands.ts";
 import { inKeyForm } from "./key-form.ts";
+import { recapHeadPrefix } from "../../../../../server/domains/jobs/state/sheet-codec.ts";
+import { seeds } from "./seeds.ts";
 
 const put = (key: string, text: string, more: Partial<PutOperation> = {}): PutOperation => ({
   op: "put",
@@ -184,7 +186,9 @@ class Comparison {
       key.startsWith(prefix) ? key : [],
     );
     const own = inRange.filter((key) => this.#userKeys.has(key));
-    const hasQueue = inRange.some((key) => !own.includes(key) && jobOfValueKey(key) === null);
+    const hasRecaps = prefix === "q/" && this.#hiding.rows.get(`${recapHeadPrefix}q`) !== null;
+    const hasQueue =
+      hasRecaps || inRange.some((key) => !own.includes(key) && jobOfValueKey(key) === null);
     const deletion = { op: "deleteRange", range: prefixRange(prefix), limit: null } as const;
     const command = transactionWith([], { ...deletion, addresses });
     const result = this.#hiding.run(command, ++this.#revision, this.#timeMs);
@@ -227,7 +231,7 @@ test("hidden parts behave as keys did, and the keys of a user neither vanish nor
   const realLimits = { ...sliceLimits };
   Object.assign(sliceLimits, { keys: 5, jobs: 2 });
   try {
-    for (let seed = 1; seed <= Number(process.env["KV_SEEDS"] ?? 10); seed++) {
+    for (const seed of seeds(10)) {
       try {
         new Comparison(seed).run(60);
       } catch (cause) {

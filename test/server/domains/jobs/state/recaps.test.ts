@@ -25,6 +25,7 @@ import { DrawnCommands, transactionWith } from "./drawn-job-commands.ts";
 import { inKeyForm } from "./key-form.ts";
 import { isOfRecaps, recapsIn, type StoredRecap } from "./recap-checks.ts";
 import { checkRecords } from "./record-checks.ts";
+import { seeds } from "./seeds.ts";
 
 const reached = new Set<string>();
 
@@ -102,9 +103,8 @@ class Run {
 
 test("recaps keep their bound, go the oldest first, and leave no row after an erasure", () => {
   const realLimits = { ...removedMax };
-  const first = Number(process.env["KV_FROM"] ?? 1);
   try {
-    for (let seed = first; seed < first + Number(process.env["KV_SEEDS"] ?? 8); seed++) {
+    for (const seed of seeds(8)) {
       removedMax.sheets = 1 + (seed % 3);
       try {
         new Run(seed).run(200);
