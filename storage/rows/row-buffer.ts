@@ -134,6 +134,12 @@ export class RowBuffer {
     return this.#rows.values();
   }
 
+  /** Whether `within` would yield a row. */
+  hasAnyIn(range: KeyRange): boolean {
+    if (this.#recent.length > 0) this.#sortRecent();
+    return this.#ordered.hasAnyIn(range);
+  }
+
   /** The ordered keys of a range and their rows, in the order of a scan. Change no rows during the iteration. */
   *within(range: KeyRange, reverse: boolean): Generator<[string, WaitingRow]> {
     if (this.#recent.length > 0) this.#sortRecent();

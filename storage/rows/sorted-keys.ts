@@ -83,6 +83,12 @@ export class SortedKeys {
     return [at, firstWhere(list.length, (each) => isBehind(list[each] as string))];
   }
 
+  hasAnyIn({ start, end }: KeyRange): boolean {
+    const [at, place] = this.#positionOf(start);
+    const first = this.#lists[at]?.[place];
+    return first !== undefined && compareKeys(first, end) < 0;
+  }
+
   /** Change no keys during the iteration. */
   *within({ start, end }: KeyRange, reverse: boolean): Generator<string> {
     const lists = this.#lists;

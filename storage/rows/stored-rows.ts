@@ -97,8 +97,12 @@ export class StoredRows {
     return found;
   }
 
+  isKnownEmpty({ start, end }: KeyRange): boolean {
+    return this.#emptyRanges.get(start) === end;
+  }
+
   *scan({ start, end }: KeyRange, { reverse, keysOnly, indexOnly }: ScanOptions): Generator<Row> {
-    if (this.#emptyRanges.get(start) === end) return;
+    if (this.isKnownEmpty({ start, end })) return;
     const { scanIndex, scanKeys, scanRows, twins } = this.#statements;
     const skipsRows = indexOnly === true && twins.exist;
     const rowScans = keysOnly ? scanKeys : scanRows;
