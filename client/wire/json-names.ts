@@ -44,9 +44,12 @@ function* holdersIn(value: unknown): Generator<Holder> {
 }
 
 function hasNameWithBackslash(value: unknown): boolean {
-  for (const holder of holdersIn(value)) {
-    if (!Array.isArray(holder) && Object.keys(holder).some((name) => name.includes("\\")))
-      return true;
+  // Each text with an escape gets here, and `holdersIn` would take as long as the parsing.
+  for (const left = [value]; left.length > 0;) {
+    const next = left.pop();
+    if (!isHolder(next)) continue;
+    if (!Array.isArray(next) && Object.keys(next).some((name) => name.includes("\\"))) return true;
+    for (const part of Object.values(next)) if (typeof part === "object") left.push(part);
   }
   return false;
 }
