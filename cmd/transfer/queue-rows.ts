@@ -5,8 +5,12 @@
 
 import { progressType } from "../../client/wire/job-progress.ts";
 import { isJobState } from "../../server/domains/jobs/state/job-migration.ts";
-import { jobOfValueKey, jobValueKey } from "../../server/domains/jobs/state/job-rows.ts";
-import { isPart, jobOfAddress } from "../../server/domains/jobs/state/part-addresses.ts";
+import {
+  jobOfAddress,
+  jobOfValueKey,
+  jobValueKey,
+} from "../../server/domains/jobs/state/job-rows.ts";
+import { isPart } from "../../server/domains/jobs/state/part-addresses.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import type { Exported } from "./entry.ts";
 import { jobIn, queueOfGate } from "./jobs.ts";

@@ -190,7 +190,7 @@ const bugs: readonly PlantedBug[] = [
     name: "the migration turns keys of a program into a job",
     aim: "migration",
     file: "server/domains/jobs/state/job-migration.ts",
-    find: ' && isCount(fieldsOf(decodeJson(value))["attempt"]);',
+    find: " && hasAttempt(value);",
     replace: ";",
   },
 ];

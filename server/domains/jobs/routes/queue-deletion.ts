@@ -8,6 +8,7 @@ import { sendOperation } from "../../../api/operations/sending.ts";
 import {
   duePrefix,
   failedQueue,
+  jobOfAddress,
   jobOfKey,
   jobOfValueKey,
   jobValueKey,
@@ -29,7 +30,7 @@ import { reply } from "../../../store/format/reply-forms.ts";
 import type { ListRowsOptions } from "../../../store/options.ts";
 import { ofQueue } from "../store/fields.ts";
 import { pageOfKey } from "../state/step-pages.ts";
-import { isPart, jobOfAddress, partAt, partPrefix, partRangeOf } from "../state/part-addresses.ts";
+import { isPart, partAt, partPrefix, partRangeOf } from "../state/part-addresses.ts";
 import { addressOf } from "../../../state/rows/addressed-rows.ts";
 import { afterKey } from "../../../state/commands/key-range.ts";
 import { queueListKey } from "../state/job-table.ts";

@@ -21,7 +21,7 @@ import {
 } from "../../../state/commands/key-range.ts";
 import { firstKeysIn, type NewRow, type RowReader } from "../../../state/rows/rows.ts";
 import { newJob, recordPrefix, type Job } from "./job-record.ts";
-import { fieldsOf } from "./job-state.ts";
+import { fieldsOf, jobStateIn } from "./job-state.ts";
 
 export const migrationKey = "\0job-migration";
 
@@ -33,7 +33,11 @@ const stateBytesMax = 512 << 10;
 
 /** Whether a key in the place of a state has the value of one. Other keys belong to the program, and stay. */
 export const isJobState = (value: Uint8Array): boolean =>
-  value.length <= stateBytesMax && isCount(fieldsOf(decodeJson(value))["attempt"]);
+  value.length <= stateBytesMax && hasAttempt(value);
+
+/** `jobStateIn` remembers most states, but it reads an invalid attempt as 0. */
+const hasAttempt = (value: Uint8Array): boolean =>
+  jobStateIn(value).attempt > 0 || isCount(fieldsOf(decodeJson(value))["attempt"]);
 
 /** Null unless both keys of the job exist. */
 export function jobInKeys(rows: RowReader, queue: string, token: string): Job | null {

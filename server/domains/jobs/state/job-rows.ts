@@ -266,8 +266,34 @@ const idForm = /^[\w-]{1,64}$/;
 /** The queue and the id in the key of a job's value. Null for all other keys. */
 export function jobOfValueKey(key: string): { readonly queue: string; readonly id: string } | null {
   const at = key.lastIndexOf("/job/");
+  if (at <= 0 || key.includes(".", at)) return null;
   const id = key.slice(at + "/job/".length);
-  return at > 0 && idForm.test(id) ? { queue: key.slice(0, at), id } : null;
+  return idForm.test(id) ? { queue: key.slice(0, at), id } : null;
+}
+
+export interface KeyOfJob {
+  readonly queue: string;
+  readonly id: string;
+  /** The text after the dot. */
+  readonly suffix: string;
+}
+
+const addressForm = /.\/job\/([\w-]{1,64})\.(done|result|parent|steps\d{3})$/s;
+
+/** Each layer of the rows asks about the key of a read or a write. */
+let lastAddress: { readonly key: string; readonly job: KeyOfJob | null } = { key: "", job: null };
+
+/** Null unless the key is the address of a kept id, a result, a debt or a page. */
+export function jobOfAddress(key: string): KeyOfJob | null {
+  if (key === lastAddress.key) return lastAddress.job;
+  const found = addressForm.exec(key);
+  const job = found && {
+    queue: key.slice(0, found.index + 1),
+    id: found[1] as string,
+    suffix: found[2] as string,
+  };
+  lastAddress = { key, job };
+  return job;
 }
 
 const ownKeyEnd =

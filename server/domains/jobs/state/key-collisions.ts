@@ -21,6 +21,7 @@ import type { Job } from "./job-record.ts";
 import {
   failedQueue,
   jobDoneKey,
+  jobOfAddress,
   jobOfKey,
   jobOfValueKey,
   jobParentKey,
@@ -31,7 +32,7 @@ import {
   valueKeyOfJob,
 } from "./job-rows.ts";
 import { jobStateIn } from "./job-state.ts";
-import { isAddress, isPart, jobOfAddress, partAt, partKeyOf } from "./part-addresses.ts";
+import { isAddress, isPart, partAt, partKeyOf } from "./part-addresses.ts";
 import { pageKey, pageOfKey } from "./step-pages.ts";
 
 type NamedJob = Pick<Job, "queue" | "id">;

@@ -22,9 +22,9 @@ import { isHidden } from "../../../state/rows/hidden-rows.ts";
 import type { NewRow, RowReader } from "../../../state/rows/rows.ts";
 import { concurrencyIn, isTakes, limitIn } from "./job-gate.ts";
 import { isJobState } from "./job-migration.ts";
-import { receiptType } from "./job-rows.ts";
+import { jobOfAddress, receiptType } from "./job-rows.ts";
 import { jobStateIn } from "./job-state.ts";
-import { linesIn, recordIn } from "./step-pages.ts";
+import { beginsWithRecord } from "./step-pages.ts";
 
 export const partPrefix = "\0part/";
 
@@ -47,7 +47,6 @@ const settingForms: Readonly<Record<string, (row: NewRow) => boolean>> = {
   },
 };
 
-const ofJobForm = /.\/job\/([\w-]{1,64})\.(done|result|parent|steps\d{3})$/s;
 /** No program chooses such a name, so the settings of a job group need no test of their content. */
 const ofGroups = String.raw`group\.all|(?:group|takes)\.[\da-f]{32}|progress\.[\da-f]{32}\.[\w-]{1,64}`;
 const settingNames = Object.keys(settingForms).join("|");
@@ -66,28 +65,16 @@ const fits = (key: string): boolean =>
 /** Whether a part may have this key. Every put and get calls it. */
 export const isAddress = (key: string): boolean =>
   !isHidden(key) &&
-  ((key.includes("/job/") && ofJobForm.test(key)) ||
+  ((key.includes("/job/") && jobOfAddress(key) !== null) ||
     (key.includes("/due/_") && settingForm.test(key)) ||
     hasTypedName(key)) &&
   fits(key);
 
-export interface KeyOfJob {
-  readonly queue: string;
-  readonly id: string;
-  /** The text after the dot. */
-  readonly suffix: string;
-}
-
-/** Null unless the key is the address of a kept id, a result, a debt or a page. */
-export function jobOfAddress(key: string): KeyOfJob | null {
-  const found = ofJobForm.exec(key);
-  const [, id = "", suffix = ""] = found ?? [];
-  return found && { queue: key.slice(0, found.index + 1), id, suffix };
-}
-
 /** The name of a queue may contain the folder of a typed part, so the result is only a guess for those. */
 export function queueOfAddress(address: string): string {
-  const found = ofJobForm.exec(address) ?? settingForm.exec(address);
+  const job = jobOfAddress(address);
+  if (job !== null) return job.queue;
+  const found = settingForm.exec(address);
   if (found !== null) return address.slice(0, found.index + 1);
   const end = Math.max(address.lastIndexOf(progressFolder), address.lastIndexOf(receiptFolder));
   return address.slice(0, end);
@@ -101,15 +88,14 @@ export function isPart(rows: RowGetter, row: NewRow): boolean {
   if (lease !== undefined || !isAddress(key)) return false;
   if (contentType === progressType && key.includes(progressFolder, 1)) return true;
   if (contentType === receiptType && key.includes(receiptFolder, 1)) return true;
-  const suffix = ofJobForm.exec(key)?.[2];
+  const suffix = jobOfAddress(key)?.suffix;
   if (suffix === undefined) {
     const setting = settingForm.exec(key);
     return setting !== null && (settingForms[setting[1] ?? ""]?.(row) ?? true);
   }
   if (suffix === "result") return isResult(rows, row);
   if (suffix === "done" || suffix === "parent") return expiresMs !== undefined && isJobState(value);
-  const [line] = linesIn(value);
-  return line !== undefined && recordIn(line) !== null;
+  return beginsWithRecord(value);
 }
 
 function isResult(rows: RowGetter, { key, expiresMs }: NewRow): boolean {

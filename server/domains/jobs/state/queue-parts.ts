@@ -164,8 +164,15 @@ export class QueueParts extends RowsLayer {
       return super.put(row, revision) ?? part;
     }
     const moved = this.#removeAt(key);
-    const createdAt = moved?.createRevision;
-    const before = super.put({ ...row, key: hiddenKey, createdAt }, revision) ?? moved;
+    const { value, contentType, expiresMs } = row;
+    const part = {
+      key: hiddenKey,
+      value,
+      contentType,
+      expiresMs,
+      createdAt: moved?.createRevision,
+    };
+    const before = super.put(part, revision) ?? moved;
     this.empty?.afterPut(hiddenKey);
     // An import may store a result before the row that makes it a part.
     if (key.endsWith(".done") || key.endsWith(".parent"))

@@ -10,7 +10,7 @@ import { Buffer } from "node:buffer";
 import { newKinds, stepKinds, type StepRecord } from "../../../../client/wire/step-records.ts";
 import { decodeJson, isCount } from "../../../base/json.ts";
 import type { Index } from "../../../raft/entry.ts";
-import { jobValueKey } from "./job-rows.ts";
+import { jobOfAddress, jobValueKey } from "./job-rows.ts";
 import { prefixRange, type KeyRange } from "../../../state/commands/key-range.ts";
 import type { RowReader, Rows } from "../../../state/rows/rows.ts";
 
@@ -18,14 +18,21 @@ import type { RowReader, Rows } from "../../../state/rows/rows.ts";
 export const fullPageBytes: number = 16 << 10;
 export const pagesMax = 1_000;
 const lineFeed = 10;
+const comma = 44;
+/** Above this size, the runtime searches faster than a loop. */
+const searchedBytesMax = 2 << 10;
 /** The kind is the last field of a place. */
 const kindField = ',"kind":"';
-const nthField = ',"nth":';
+const nthField = Buffer.from(',"nth":');
+const holdField = Buffer.from(',"holdMs":');
+const signalKind = Buffer.from(`${kindField}signal"`);
 /** Only a record of children has this field. */
 const idsField = ',"ids":[';
 
+const pageSuffixes: string[] = [];
+
 export const pageKey = (queue: string, id: string, number: number): string =>
-  `${jobValueKey(queue, id)}.steps${String(number).padStart(3, "0")}`;
+  jobValueKey(queue, id) + (pageSuffixes[number] ??= `.steps${String(number).padStart(3, "0")}`);
 
 export const rangeOfPages = (queue: string, id: string): KeyRange =>
   prefixRange(`${jobValueKey(queue, id)}.steps`);
@@ -39,8 +46,8 @@ export interface PageKey {
 /** Null for all other keys. */
 export function pageOfKey(key: string): PageKey | null {
   if (!key.endsWith(".steps", key.length - 3)) return null;
-  const [, queue, id = "", number] = /^(.+)\/job\/([\w-]{1,64})\.steps(\d{3})$/s.exec(key) ?? [];
-  return queue === undefined ? null : { queue, id, isFirst: number === "000" };
+  const job = jobOfAddress(key);
+  return job && { queue: job.queue, id: job.id, isFirst: job.suffix === "steps000" };
 }
 
 export const lineOf = ({ kind, name, at, ...rest }: StepRecord): Uint8Array =>
@@ -49,15 +56,25 @@ export const lineOf = ({ kind, name, at, ...rest }: StepRecord): Uint8Array =>
 const bufferOf = ({ buffer, byteOffset, byteLength }: Uint8Array): Buffer =>
   Buffer.from(buffer, byteOffset, byteLength);
 
+/** Each step runs several searches. For short bytes, this loop costs less than a `Buffer` and a call of the runtime. */
+function lastIndexIn(bytes: Uint8Array, part: Uint8Array): number {
+  if (bytes.length > searchedBytesMax) return bufferOf(bytes).lastIndexOf(part);
+  for (let at = bytes.length - part.length; at >= 0; at--) {
+    let equal = 0;
+    while (equal < part.length && bytes[at + equal] === part[equal]) equal++;
+    if (equal === part.length) return at;
+  }
+  return -1;
+}
+
 /** Whether a page or a line has a record that a worker of 1.4.0 would misread. */
-export const isOrdered = (lines: Uint8Array): boolean => bufferOf(lines).includes(',"holdMs":');
+export const isOrdered = (lines: Uint8Array): boolean => lastIndexIn(lines, holdField) >= 0;
 
 /** Whether a page or a line has a record that a worker of 2.0.0 would misread. */
 export const hasNewKind = (lines: Uint8Array): boolean =>
   newKinds.some((kind) => bufferOf(lines).includes(`${kindField}${kind}"`));
 
-export const isOfSignal = (line: Uint8Array): boolean =>
-  bufferOf(line).includes(`${kindField}signal"`);
+export const isOfSignal = (line: Uint8Array): boolean => lastIndexIn(line, signalKind) >= 0;
 
 /** The lines of a page, without their ends. */
 export function* linesIn(page: Uint8Array): Generator<Uint8Array> {
@@ -71,6 +88,17 @@ export function recordIn(line: Uint8Array): StepRecord | null {
   const { kind, name, at } = record;
   const isValid = stepKinds.some((each) => each === kind) && typeof name === "string";
   return isValid && isCount(at) ? (record as StepRecord) : null;
+}
+
+/** Pages that begin with a record. A longer page inherits that, so a job parses its first line only once. */
+const validPages = new WeakSet<Uint8Array>();
+
+export function beginsWithRecord(page: Uint8Array): boolean {
+  if (validPages.has(page)) return true;
+  const end = page.indexOf(lineFeed);
+  const isValid = end >= 0 && recordIn(page.slice(0, end)) !== null;
+  if (isValid) validPages.add(page);
+  return isValid;
 }
 
 /** The page for a copy in which the queues of the children have other names. It is `page` itself if no name changes. */
@@ -190,9 +218,12 @@ export function endOfPages(rows: RowReader, queue: string, id: string): PagesEnd
 
 /** Returns the position `nth` of the last record in `lines` that has this field. Returns null if no record has the field. */
 export function nthIn(lines: Uint8Array): number | null {
-  const bytes = bufferOf(lines);
-  const at = bytes.lastIndexOf(nthField) + nthField.length;
-  return at < nthField.length ? null : Number.parseInt(bytes.toString("latin1", at, at + 16), 10);
+  const start = lastIndexIn(lines, nthField) + nthField.length;
+  if (start < nthField.length) return null;
+  let text = "";
+  for (let at = start; at < Math.min(lines.length, start + 16) && lines[at] !== comma; at++)
+    text += String.fromCharCode(lines[at] as number);
+  return Number.parseInt(text, 10);
 }
 
 /** The `nth` that the next record of a worker must have. */
@@ -211,6 +242,7 @@ export function appendLine(rows: Rows, end: PagesEnd, line: Uint8Array, revision
   const value = new Uint8Array((fits ? last.length : 0) + line.length);
   if (fits) value.set(last);
   value.set(line, value.length - line.length);
+  if (fits && validPages.has(last)) validPages.add(value);
   const key = pageKey(queue, id, count - Number(fits));
   rows.put({ key, value, contentType: "application/x-ndjson" }, revision);
 }
