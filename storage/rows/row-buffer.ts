@@ -8,7 +8,7 @@
  * end so. The buffer drops void rows, because every sort, scan and flush would have to pass them.
  */
 
-import { afterEveryKey, type KeyRange } from "../../server/state/commands/key-range.ts";
+import { afterEveryKey, isFrom, type KeyRange } from "../../server/state/commands/key-range.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { must } from "../../server/base/assert.ts";
 import type { StoredVersion } from "./row-versions.ts";
@@ -29,6 +29,8 @@ export interface WaitingRow {
 
 /** New keys are collected up to this number and then sorted together, because many are void by then. */
 const recentMax = 1_024;
+/** With more ranges, sorting the new keys costs less than testing them against each range. */
+const emptyRangesMax = 8;
 /** Up to this number of void rows stay, so that a key that comes and goes needs no query each time. */
 const voidKeptMax = 256;
 /** Rows are neighbours if their rowids differ only in this many last bits. A page has 16 rows of 250 bytes. */
@@ -41,6 +43,8 @@ export class RowBuffer {
   /** The ordered keys. The newest ones are in `#recent`. */
   readonly #ordered = new SortedKeys();
   #recent: string[] = [];
+  /** By their starts: ranges without a key in `#ordered` or among the first `tested` keys of `#recent`. */
+  readonly #emptyRanges = new Map<string, { readonly end: string; tested: number }>();
   #isSorting = false;
   #orderedCount = 0;
   #voidCount = 0;
@@ -120,6 +124,7 @@ export class RowBuffer {
     };
     // A read that was ended may have left keys in both places.
     if (this.#isSorting) this.#sortRecent();
+    this.#emptyRanges.clear();
     this.#ordered.keepOnly(stays);
     this.#recent = this.#recent.filter(stays);
     this.#voidCount = 0;
@@ -134,10 +139,23 @@ export class RowBuffer {
     return this.#rows.values();
   }
 
-  /** Whether `within` would yield a row. */
+  /**
+   * Whether `within` would yield a row. A busy queue asks about the same ranges in each entry. So only the keys since the last call
+   * are tested, and most keys become void before anything sorts them.
+   */
   hasAnyIn(range: KeyRange): boolean {
-    if (this.#recent.length > 0) this.#sortRecent();
-    return this.#ordered.hasAnyIn(range);
+    let empty = this.#emptyRanges.get(range.start);
+    if (empty?.end !== range.end) {
+      if (this.#emptyRanges.size === emptyRangesMax) this.#sortRecent();
+      if (this.#ordered.hasAnyIn(range)) return true;
+      this.#emptyRanges.set(range.start, (empty = { end: range.end, tested: 0 }));
+    }
+    const [isFromStart, isFromEnd] = [isFrom(range.start), isFrom(range.end)];
+    for (; empty.tested < this.#recent.length; empty.tested++) {
+      const key = this.#recent[empty.tested] as string;
+      if (isFromStart(key) && !isFromEnd(key)) return true;
+    }
+    return false;
   }
 
   /** The ordered keys of a range and their rows, in the order of a scan. Change no rows during the iteration. */
@@ -148,6 +166,7 @@ export class RowBuffer {
 
   /** In this order, successive keys find their lists in the cache of the processor. */
   #sortRecent(): void {
+    this.#emptyRanges.clear();
     this.#isSorting = true;
     for (const key of this.#recent.toSorted()) this.#ordered.add(key);
     this.#recent = [];

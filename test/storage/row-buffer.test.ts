@@ -75,4 +75,30 @@ test("rows that are added and deleted again are dropped, and all other changes s
   }
 });
 
+test("a range has a row from its first key on, also after keys were sorted or dropped", () => {
+  const random = new Random(5);
+  const revisions = { revision: index(1), createRevision: index(1) };
+  for (let round = 0; round < 30; round++) {
+    const buffer = new RowBuffer();
+    const add = (key: string) => {
+      const row = { key, value: new Uint8Array(1), contentType: null, ...revisions };
+      const waiting = { stored: null, rowid: 0, row, checksum: 0, isOrdered: false };
+      buffer.add(key, waiting);
+      return waiting;
+    };
+    const starts = odd.filter((start) => start !== "q/due/");
+    const filled = new Set<string>();
+    for (let i = 0; i < 1_500; i++) {
+      const [other, start] = [add(`other${i}`), random.pick(starts)];
+      if (random.below(30) < round) buffer.replace(other, null, 0);
+      if (random.below(200) === 0) {
+        add(filled.has(start) ? `${start}${i}` : start);
+        filled.add(start);
+      }
+      if (random.below(20) === 0)
+        assert.is(buffer.hasAnyIn({ start, end: `${start}:` }), filled.has(start));
+    }
+  }
+});
+
 test.run();
