@@ -28,6 +28,7 @@ import { checkExactJson } from "./exact-json.ts";
 import { checkFieldIndex } from "./field-index.ts";
 import { checkQueueRenames } from "./queue-renames.ts";
 import { checkRequestJson } from "./request-json.ts";
+import { checkQuery } from "./query.ts";
 import { checkShardKey } from "./shard-key.ts";
 import * as smallFiles from "./small-files.ts";
 import * as snapshot from "./snapshot.ts";
@@ -95,6 +96,7 @@ export const targets: readonly Target[] = [
   onTape("client-dates", { tapeBytesMax: 16, testRuns: 5_000 }, checkClientDate),
   onTape("queue-renames", { tapeBytesMax: 64, testRuns: 2_000 }, checkQueueRenames),
   onTape("shard-key", { tapeBytesMax: 64, testRuns: 20_000 }, checkShardKey),
+  onTape("query", { tapeBytesMax: 256, testRuns: 3_000 }, checkQuery),
   onTape("field-index", { tapeBytesMax: 128, testRuns: 9_000 }, checkFieldIndex),
   onTape("block-notice", { tapeBytesMax: 128, testRuns: 2_000 }, checkNotice),
   onTape("node-report", { tapeBytesMax: 128, testRuns: 2_000 }, checkReport),

@@ -1,0 +1,481 @@
+/**
+ * A query as JSON (`POST /v1/query`), its checks and its meaning. The nodes and the client share this file.
+ * No log entry depends on it.
+ *
+ *     { "where": { "org": "a", "due": { "lt": 5 }, "OR": [{ "KEY": "t1" }, { "labels": { "has": "bug" } }] },
+ *       "orderBy": [{ "field": "due", "sort": "asc" }], "limit": 20 }
+ *
+ * Values compare as in an index: null, false, true, numbers, texts. A missing field, an array and an object count as null.
+ * A `key` in this file lacks the prefix of the query.
+ */
+
+import { compareAsNodes } from "./key-order.ts";
+
+export type Scalar = null | boolean | number | string;
+export type JsonObject = Readonly<Record<string, unknown>>;
+
+/** Stands for the key in a filter and in an order. */
+export const keyField = "KEY";
+
+export const queryLimits = {
+  /** The tests in a filter. */
+  parts: 64,
+  /** The values in `in` and `notIn`. */
+  listValues: 1_000,
+  /** The UTF-16 units of a field's name, and of the text in `startsWith`, `endsWith` and `contains`. */
+  textUnits: 1_024,
+  orders: 4,
+  /** The rows of a page. */
+  rows: 1_000,
+  groups: 1_000,
+  /** The default of `scanMax`. */
+  scanned: 50_000,
+  /** The keys that a query with `conditions` scans. */
+  scannedInTransaction: 1_000,
+} as const;
+
+export interface Order {
+  readonly field: string;
+  readonly sort: "asc" | "desc";
+  /** By default, null is the smallest value. */
+  readonly nulls?: "first" | "last" | undefined;
+  /** Ignores letter case and accents. */
+  readonly mode?: "insensitive" | undefined;
+}
+
+/** The values that a read shows for missing fields. A default of `a.b` applies only if `a` is an object, or has a default that is an object. */
+export interface Defaults {
+  readonly defaults?: JsonObject | undefined;
+  /** The fields whose default the caller cannot tell. The query fails if its result depends on such a default. */
+  readonly unknownDefaults?: readonly string[] | undefined;
+}
+
+export interface WireQuery extends Defaults {
+  readonly where?: JsonObject | undefined;
+  /** The key breaks ties, in the direction of the last order. */
+  readonly orderBy?: readonly Order[] | undefined;
+  /** Without it, the query fails if a page cannot hold all matches. */
+  readonly limit?: number | undefined;
+  readonly cursor?: string | undefined;
+  /** Asks for counts and sums in place of rows. */
+  readonly totals?: { readonly by?: string | undefined; readonly sum?: string | undefined };
+  /** With false, the scan does not look for one more match, and `more` is false. */
+  readonly tellsMore?: boolean | undefined;
+  readonly scanMax?: number | undefined;
+  /** Asks for the conditions that hold as long as the scanned keys are unchanged. It implies `tellsMore: false` if there is a `limit`. */
+  readonly conditions?: boolean | undefined;
+  /** At `scanMax` or at the limit of bytes, the page ends with `next` instead of failing. It needs a `limit`, and no `orderBy`. */
+  readonly mayEndEarly?: boolean | undefined;
+}
+
+export interface Total {
+  /** The value of `by`. Null without `by`. */
+  readonly value: Scalar;
+  readonly count: number;
+  readonly sum: number;
+}
+
+/** `Row` is a row as a listing has it, with its whole key. */
+export interface QueryResponse<Row = object> {
+  readonly rows: readonly (Row & { readonly cursor: string })[];
+  readonly more: boolean;
+  /** Present with `more`: the cursor of the next page. */
+  readonly next?: string | undefined;
+  /** In the order of their values. Without `by`, there is exactly one. */
+  readonly totals?: readonly Total[] | undefined;
+  readonly scanned: number;
+  /** The fields of the scanned index. Null if the node has scanned keys. */
+  readonly index: readonly string[] | null;
+  /** After a long scan: the fields of an index that would shorten it. */
+  readonly advisedIndex?: readonly string[] | undefined;
+  /** The conditions `unchanged`, as the JSON of a transaction has them. */
+  readonly conditions?: readonly object[] | undefined;
+  readonly revision?: number | undefined;
+  /** In place of `revision`, if the query has read several shards. */
+  readonly revisions?: readonly number[] | undefined;
+}
+
+export class BadQuery extends Error {}
+
+/** The result for a row depends on one of `unknownDefaults`. */
+export class UnknownDefault extends Error {
+  readonly field: string;
+
+  constructor(field: string) {
+    super(`a value lacks the field \`${field}\`, whose default is unknown`);
+    this.field = field;
+  }
+}
+
+export const isJsonObject = (value: unknown): value is JsonObject =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
+
+const scalarOf = (part: unknown): Scalar => (typeof part === "object" ? null : (part as Scalar));
+
+/** A name from a request, for a message. */
+const quoted = (name: string): string => `\`${JSON.stringify(name.slice(0, 64)).slice(1, -1)}\``;
+
+// ------------------------------------------------------------------ fields
+
+/** The part of a value that has an unknown default. */
+class Unknown {
+  readonly field: string;
+
+  constructor(field: string) {
+    this.field = field;
+  }
+}
+
+type Reader<Part = unknown> = (row: JsonObject, key: string) => Part;
+
+function namesOf(field: string): string[] {
+  const names = field.split(".");
+  const isValid =
+    field.length <= queryLimits.textUnits &&
+    field.isWellFormed() &&
+    !names.includes("") &&
+    !/^\$\.|\[.*\]/.test(field.replace(/(?<=[^.])\[\](?=\.)/, ""));
+  if (isValid) return names;
+  throw new BadQuery(
+    `${quoted(field)} is no field; write it as in \`address.city\`, and test an array with \`has\`, as in \`tags\` or \`orders[].sku\``,
+  );
+}
+
+/** A field such as `orders[].sku` gives an array. */
+function partReader(field: string, { defaults = {}, unknownDefaults = [] }: Defaults): Reader {
+  if (field === keyField) return (_, key) => key;
+  const names = namesOf(field);
+  return names.reduceRight<(part: unknown) => unknown>(
+    (inner, written, at) => {
+      const name = written.replace(/\[\]$/, "");
+      const path = [...names.slice(0, at), name].join(".");
+      const known = Object.hasOwn(defaults, path) ? (defaults[path] ?? null) : null;
+      const unknown = unknownDefaults.includes(path) ? new Unknown(path) : null;
+      const next =
+        name === written ? inner : (part: unknown) => [part].flat().map((each) => inner(each));
+      return (part) => {
+        if (!isJsonObject(part)) return null;
+        return Object.hasOwn(part, name) ? next(part[name]) : (unknown ?? next(known));
+      };
+    },
+    (part) => part ?? null,
+  );
+}
+
+/** Throws `BadQuery`. The reader throws `UnknownDefault`. */
+export function fieldReader(field: string, defaults: Defaults = {}): Reader<Scalar> {
+  if (field.includes("[]")) throw new BadQuery(`only \`has\` takes ${quoted(field)}`);
+  const read = partReader(field, defaults);
+  return (row, key) => {
+    const part = read(row, key);
+    if (part instanceof Unknown) throw new UnknownDefault(part.field);
+    return scalarOf(part);
+  };
+}
+
+const rankOf = (value: Scalar): number =>
+  value === null ? 0 : typeof value === "boolean" ? 1 : typeof value === "number" ? 2 : 3;
+
+/** The order of an index. */
+export function compareScalars(a: Scalar, b: Scalar): number {
+  if (a === b) return 0;
+  if (typeof a === "string" && typeof b === "string") return compareAsNodes(a, b);
+  return rankOf(a) - rankOf(b) || (Number(a) < Number(b) ? -1 : 1);
+}
+
+// ------------------------------------------------------------------ filters
+
+/** `Unknown` is the third value of the logic, so a row that fails another test needs no default. */
+type Verdict = boolean | Unknown;
+type Test<Subject> = (subject: Subject, key: string) => Verdict;
+type Fold = (value: Scalar) => Scalar;
+
+/** `decisive` is false for "all", and true for "any". */
+function joined<Subject>(tests: readonly Test<Subject>[], decisive: boolean): Test<Subject> {
+  if (tests.length === 1) return tests[0] as Test<Subject>;
+  return (subject, key) => {
+    let verdict: Verdict = !decisive;
+    for (const test of tests) {
+      const each = test(subject, key);
+      if (each === decisive) return each;
+      if (each !== !decisive) verdict = each;
+    }
+    return verdict;
+  };
+}
+
+const negated =
+  <Subject>(test: Test<Subject>): Test<Subject> =>
+  (subject, key) => {
+    const verdict = test(subject, key);
+    return typeof verdict === "boolean" ? !verdict : verdict;
+  };
+
+const exact: Fold = (value) => value;
+// `toLowerCase` gives a sigma another form at the end of a word, so a part of a word would not match.
+const caseless: Fold = (value) =>
+  typeof value === "string" ? value.toLowerCase().replaceAll("ς", "σ") : value;
+
+const rangeTests = new Map<string, (order: number) => boolean>([
+  ["lt", (order) => order < 0],
+  ["lte", (order) => order <= 0],
+  ["gt", (order) => order > 0],
+  ["gte", (order) => order >= 0],
+]);
+
+const textTests = new Map<string, (text: string, part: string) => boolean>([
+  ["startsWith", (text, part) => text.startsWith(part)],
+  ["endsWith", (text, part) => text.endsWith(part)],
+  ["contains", (text, part) => text.includes(part)],
+]);
+
+function operandOf(given: unknown, name: string): Scalar {
+  if (typeof given === "number" && Math.abs(given) >= 2 ** 53 && Math.abs(given) <= 2 ** 64)
+    throw new BadQuery(`\`${name}\` cannot compare integers beyond 2^53; store them as text`);
+  const isScalar =
+    typeof given === "string"
+      ? given.isWellFormed()
+      : given === null || typeof given === "boolean" || Number.isFinite(given);
+  if (isScalar) return given as Scalar;
+  throw new BadQuery(`\`${name}\` takes null, true, false, a number or valid Unicode text`);
+}
+
+function operatorTest(name: string, given: unknown, fold: Fold): Test<unknown> {
+  if (name === "in" || name === "notIn") {
+    if (!Array.isArray(given) || given.length > queryLimits.listValues)
+      throw new BadQuery(`\`${name}\` takes an array of at most ${queryLimits.listValues} values`);
+    const values = new Set(Array.from(given, (each) => fold(operandOf(each, name))));
+    const isWanted = name === "in";
+    return (part) => values.has(fold(scalarOf(part))) === isWanted;
+  }
+  const [rangeTest, textTest] = [rangeTests.get(name), textTests.get(name)];
+  if (name !== "equals" && name !== "has" && !rangeTest && !textTest)
+    throw new BadQuery(`${quoted(name)} is no operator`);
+  const value = fold(operandOf(given, name));
+  if (name === "equals") return (part) => fold(scalarOf(part)) === value;
+  if (value === null) throw new BadQuery(`\`${name}\` cannot take null`);
+  if (rangeTest) {
+    return (part) => {
+      if (typeof part !== typeof value) return false;
+      // An index has U+FFFD for half of a surrogate pair.
+      const stored = typeof part === "string" ? part.toWellFormed() : (part as Scalar);
+      return rangeTest(compareScalars(fold(stored), value));
+    };
+  }
+  if (textTest) {
+    if (typeof value !== "string" || value.length > queryLimits.textUnits)
+      throw new BadQuery(`\`${name}\` takes a text of at most ${queryLimits.textUnits} characters`);
+    return (part) => typeof part === "string" && textTest(fold(part) as string, value);
+  }
+  const isValue = (element: unknown): boolean => fold(scalarOf(element)) === value;
+  return (part) =>
+    Array.isArray(part)
+      ? part.some(isValue) || ((part.find((each) => each instanceof Unknown) as Unknown) ?? false)
+      : isValue(part);
+}
+
+/** Throws `BadQuery`. The matcher throws `UnknownDefault`. */
+export function matcherOf(query: WireQuery): Reader<boolean> {
+  let parts = 0;
+  function countPart(): void {
+    if (++parts > queryLimits.parts)
+      throw new BadQuery(`a filter has at most ${queryLimits.parts} parts`);
+  }
+
+  function valueTest(field: string, given: unknown, outerFold: Fold): Test<unknown> {
+    const { mode, ...operators } = isJsonObject(given) ? given : ({ equals: given } as JsonObject);
+    if (mode !== undefined && mode !== "insensitive")
+      throw new BadQuery('`mode` can only be "insensitive"');
+    const fold = mode === undefined ? outerFold : caseless;
+    const tests = Object.entries(operators).map(([name, operand]) => {
+      countPart();
+      if (name === "not") return negated(valueTest(field, operand, fold));
+      if (name !== "has" && field.includes("[]"))
+        throw new BadQuery(`only \`has\` takes ${quoted(field)}`);
+      return operatorTest(name, operand, fold);
+    });
+    if (tests.length === 0) throw new BadQuery(`${quoted(field)} has no test`);
+    return joined(tests, false);
+  }
+
+  function partTest(name: string, given: unknown): Test<JsonObject> {
+    if (!isConnective(name)) {
+      const [read, test] = [partReader(name, query), valueTest(name, given, exact)];
+      return (row, key) => {
+        const part = read(row, key);
+        return part instanceof Unknown ? part : test(part, key);
+      };
+    }
+    countPart();
+    const tests = (Array.isArray(given) ? Array.from(given) : [given]).map((each) => {
+      if (isJsonObject(each) && Object.keys(each).length === 0) countPart();
+      return filterTest(each);
+    });
+    return name === "NOT" ? negated(joined(tests, true)) : joined(tests, name === "OR");
+  }
+
+  function filterTest(given: unknown): Test<JsonObject> {
+    if (!isJsonObject(given)) throw new BadQuery("a filter must be an object");
+    const tests = Object.entries(given).map(([name, each]) => partTest(name, each));
+    return joined(tests, false);
+  }
+
+  const test = filterTest(query.where === undefined ? {} : query.where);
+  return (row, key) => {
+    const verdict = test(row, key);
+    if (typeof verdict === "boolean") return verdict;
+    throw new UnknownDefault(verdict.field);
+  };
+}
+
+/** `NOT` with several filters means that none matches. */
+export const isConnective = (name: string): boolean =>
+  name === "AND" || name === "OR" || name === "NOT";
+
+// ------------------------------------------------------------------ orders
+
+/** The sorted values of a row, and then its key. */
+export type Place = readonly Scalar[];
+
+export interface RowOrder {
+  /** Throws `UnknownDefault`. */
+  readonly placeOf: Reader<Place>;
+  readonly compare: (a: Place, b: Place) => number;
+}
+
+/** An index has only this many code points of a text. */
+const sortedPointsMax = 257;
+
+function sortedForm(value: Scalar, { field, mode }: Order): Scalar {
+  if (typeof value !== "string" || (field === keyField && mode === undefined)) return value;
+  const start = (text: string): string =>
+    text.length <= sortedPointsMax
+      ? text
+      : Array.from(text.slice(0, 2 * sortedPointsMax))
+          .slice(0, sortedPointsMax)
+          .join("");
+  const text = start(value).toWellFormed();
+  if (mode === undefined) return text;
+  return start(text.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase());
+}
+
+/** Throws `BadQuery`. */
+export function orderOf(query: WireQuery): RowOrder {
+  const { orderBy = [] } = query;
+  const readers = orderBy.map((order): Reader<Scalar> => {
+    const read = fieldReader(order.field, query);
+    return (row, key) => sortedForm(read(row, key), order);
+  });
+  readers.push((_, key) => key);
+  const signs = [...orderBy, orderBy.at(-1)].map((order) => (order?.sort === "desc" ? -1 : 1));
+  return {
+    placeOf: (row, key) => readers.map((read) => read(row, key)),
+    compare(a, b) {
+      for (let at = 0; at < signs.length; at++) {
+        const [left, right] = [a[at] as Scalar, b[at] as Scalar];
+        if (left === right) continue;
+        const nulls = left === null || right === null ? orderBy[at]?.nulls : undefined;
+        if (nulls !== undefined) return (left === null) === (nulls === "first") ? -1 : 1;
+        return compareScalars(left, right) * (signs[at] as number);
+      }
+      return 0;
+    },
+  };
+}
+
+// ------------------------------------------------------------------ the whole query
+
+type Checks = Readonly<Record<string, readonly [form: string, (value: unknown) => boolean]>>;
+
+const isText = (value: unknown): boolean => typeof value === "string";
+const flag = ["true or false", (value: unknown) => typeof value === "boolean"] as const;
+const fieldName = ["the name of a field", isText] as const;
+
+const oneOf = (...texts: string[]) =>
+  [
+    texts.map((each) => `"${each}"`).join(" or "),
+    (value: unknown) => texts.includes(value as string),
+  ] as const;
+
+const integerUpTo = (max: number) =>
+  [
+    `an integer from 1 to ${max}`,
+    (value: unknown) =>
+      Number.isInteger(value) && (value as number) >= 1 && (value as number) <= max,
+  ] as const;
+
+/** The fields of 64 tests and their parents fit. */
+const defaultsMax = 512;
+
+const orderChecks: Checks = {
+  field: fieldName,
+  sort: oneOf("asc", "desc"),
+  nulls: oneOf("first", "last"),
+  mode: oneOf("insensitive"),
+};
+
+const queryChecks: Checks = {
+  where: ["an object", isJsonObject],
+  orderBy: [
+    `an array of at most ${queryLimits.orders} orders`,
+    (value) => Array.isArray(value) && value.length <= queryLimits.orders,
+  ],
+  defaults: [
+    `an object with at most ${defaultsMax} fields`,
+    (value) => isJsonObject(value) && Object.keys(value).length <= defaultsMax,
+  ],
+  unknownDefaults: [
+    `an array of at most ${defaultsMax} fields`,
+    (value) => Array.isArray(value) && value.length <= defaultsMax && value.every(isText),
+  ],
+  limit: integerUpTo(queryLimits.rows),
+  cursor: ["a text", isText],
+  totals: ["an object", isJsonObject],
+  tellsMore: flag,
+  scanMax: integerUpTo(Number.MAX_SAFE_INTEGER),
+  conditions: flag,
+  mayEndEarly: flag,
+};
+
+function checkParts(given: unknown, noun: string, checks: Checks): void {
+  if (!isJsonObject(given)) throw new BadQuery(`${noun} must be an object`);
+  for (const [name, value] of Object.entries(given)) {
+    const check = Object.hasOwn(checks, name) ? checks[name] : undefined;
+    if (check === undefined) throw new BadQuery(`${quoted(name)} is no part of ${noun}`);
+    if (value !== undefined && !check[1](value))
+      throw new BadQuery(`\`${name}\` must be ${check[0]}`);
+  }
+}
+
+/** The parts that would have no effect beside a part. */
+const exclusions = {
+  totals: ["orderBy", "limit", "cursor", "mayEndEarly"],
+  conditions: ["cursor", "mayEndEarly"],
+  mayEndEarly: ["orderBy"],
+} as const;
+
+/** Checks everything except the content of the cursor. Throws `BadQuery`. */
+export function parseQuery(json: unknown): WireQuery {
+  checkParts(json, "a query", queryChecks);
+  const query = json as WireQuery;
+  for (const order of query.orderBy ?? []) {
+    checkParts(order, "an order", orderChecks);
+    if (order.field === undefined || order.sort === undefined)
+      throw new BadQuery("an order needs `field` and `sort`");
+  }
+  checkParts(query.totals ?? {}, "`totals`", { by: fieldName, sum: fieldName });
+  const has = (name: string): boolean => {
+    const value = (json as JsonObject)[name];
+    return Array.isArray(value) ? value.length > 0 : value !== undefined && value !== false;
+  };
+  for (const [name, others] of Object.entries(exclusions)) {
+    const other = has(name) ? others.find(has) : undefined;
+    if (other !== undefined) throw new BadQuery(`a query with \`${name}\` takes no \`${other}\``);
+  }
+  if (has("mayEndEarly") && !has("limit")) throw new BadQuery("`mayEndEarly` needs a `limit`");
+  matcherOf(query);
+  orderOf(query);
+  for (const field of Object.values(query.totals ?? {}))
+    if (field !== undefined) fieldReader(field);
+  return query;
+}
