@@ -7,7 +7,7 @@ import { RowsLayer } from "../../state/rows/rows-layer.ts";
 import type { RowReader, Rows, ValueChecks } from "../../state/rows/rows.ts";
 import { objectIn } from "./state/field-encoding.ts";
 import { entriesIn, fieldsOf, storedFields } from "./state/index-entries.ts";
-import { covers, indexListIn } from "./state/index-list.ts";
+import { indexesCovering, indexListIn } from "./state/index-list.ts";
 import { backKey, entryKey } from "./state/index-rows.ts";
 import { checksOf } from "./state/strict-indexes.ts";
 
@@ -29,14 +29,14 @@ class CheckedRows extends RowsLayer {
 
   /** The entries of a chain must not share the limit of one entry, so each call makes new checks. */
   override get checks(): ValueChecks | undefined {
-    return checksOf(this.#rows, indexListIn(this.#rows).indexes, this.#rules.indexes);
+    return checksOf(this.#rows, indexListIn(this.#rows), this.#rules.indexes);
   }
 }
 
 /** A result at or below 0 is not exact, so that a large deletion reads few rows. */
 function indexGrowthOf(rows: RowReader, { written, removedKeys }: ChangedRows): number {
-  const { indexes } = indexListIn(rows);
-  const indexesOf = (key: string) => indexes.filter((each) => covers(each, key));
+  const list = indexListIn(rows);
+  const indexesOf = (key: string) => indexesCovering(list, key);
   let growth = 0;
   for (const { key, value } of written) {
     const covering = indexesOf(key);

@@ -23,7 +23,7 @@
  * | `queue-parts` | stores the parts of a queue as keys, deletes them with any range, and rejects no collision with a key | `earlier-jobs.ts` |
  * | `release-3` | lets an open output expire | this file |
  * | `release-3` | ignores the settings in a write to an existing stream | `stream-settings.ts` |
- * | `release-3` | indexes no deep value, and lets a unique index take an array or an object as null | `shallow-indexes.ts` |
+ * | `release-3` | allows 64 indexes, indexes no deep value, and lets a unique index take an array or an object as null | `shallow-indexes.ts` |
  * | `queue-parts` | ignores the settings of job groups | `earlier-jobs.ts` |
  *
  * The other features of the baseline only allow new commands, which earlier logs do not contain.

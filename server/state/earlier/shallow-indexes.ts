@@ -1,6 +1,6 @@
 /**
  * Indexes before the feature `release-3`. A plain index skips a value with more than 64 levels, and a strict index rejects it.
- * A unique index takes an array or an object in its field as null.
+ * A unique index takes an array or an object in its field as null. A keyspace has at most 64 indexes, of any size.
  */
 
 import { isUtf8 } from "node:buffer";
@@ -17,6 +17,7 @@ const isTooDeep = (value: Uint8Array): boolean =>
   !hasIndexedDepth(value) && isUtf8(value) && /^\s*[[{]/.test(new TextDecoder().decode(value));
 
 export const shallowIndexRules: IndexRules = {
+  limits: { countMax: 64, bytesMax: Infinity },
   objectIn: (value) => (hasIndexedDepth(value) ? objectIn(value) : null),
   unreadable: (_, { value, object }) =>
     object === null && isTooDeep(value) ? { reason: "tooDeep", numbers: [BigInt(depthMax)] } : null,

@@ -56,7 +56,9 @@ export const indexElementsMax = 64;
  * applies an entry. It allows a batch of 128 full arrays under one index.
  */
 export const writtenElementsMax = 8_192;
-export const fieldIndexesMax = 64;
+export const fieldIndexesMax = 256;
+/** Maximum bytes of all definitions as JSON, with the dropped ones. Each change of an index rewrites their row. */
+export const definitionsBytesMax = 256 * 1_024;
 /** Maximum indexes whose prefix one key can have. */
 export const overlappingIndexesMax = 8;
 

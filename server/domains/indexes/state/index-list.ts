@@ -1,7 +1,8 @@
 /** The row with the definitions of all indexes of a Raft group. */
 
+import { Buffer } from "node:buffer";
 import {
-  fieldIndexesMax,
+  definitionOf,
   isStrict,
   overlappingIndexesMax,
   type FieldIndexDefinition,
@@ -11,6 +12,7 @@ import type { Row } from "../../../state/commands/row.ts";
 import { isHidden } from "../../../state/rows/hidden-rows.ts";
 import type { RowReader } from "../../../state/rows/rows.ts";
 import { indexListKey, putText, textOf, type IndexWrite } from "./index-rows.ts";
+import { prefixTableOf } from "./prefix-table.ts";
 
 export interface StoredIndex extends FieldIndexDefinition {
   /** An index that is dropped and created again gets a new id. */
@@ -40,17 +42,39 @@ export interface IndexList<Each = FieldIndex> {
   readonly dropped: readonly Each[];
 }
 
-const emptyList: IndexList = { lastId: 0, indexes: [], dropped: [] };
+/** Has the lookups of each write and each turn, so that they visit no index that does not concern them. */
+export interface DecodedList extends IndexList {
+  /** The indexes whose prefix the key has, in the order of `indexes`. */
+  readonly indexesAt: (key: string) => readonly FieldIndex[];
+  /** The indexes that are not ready. */
+  readonly unfinished: readonly FieldIndex[];
+  readonly strict: readonly FieldIndex[];
+}
+
+const withLookups = ({ lastId, indexes, dropped }: IndexList): DecodedList => ({
+  lastId,
+  indexes,
+  dropped,
+  indexesAt: prefixTableOf(indexes),
+  unfinished: indexes.filter(({ isReady }) => !isReady),
+  strict: indexes.filter((each) => each.isStrict),
+});
+
+const emptyList = withLookups({ lastId: 0, indexes: [], dropped: [] });
 
 /** Every write needs the list. This cache cannot be out of date after a snapshot or a rollback, because values never change. */
-const decoded = new WeakMap<Uint8Array, IndexList>();
+const decoded = new WeakMap<Uint8Array, DecodedList>();
 
-export function indexListOf(row: Row | null): IndexList {
+export function indexListOf(row: Row | null): DecodedList {
   if (row === null) return emptyList;
   const known = decoded.get(row.value);
   if (known !== undefined) return known;
   const { lastId, indexes, dropped } = JSON.parse(textOf(row)) as IndexList<StoredIndex>;
-  const list = { lastId, indexes: indexes.map(withPaths), dropped: dropped.map(withPaths) };
+  const list = withLookups({
+    lastId,
+    indexes: indexes.map(withPaths),
+    dropped: dropped.map(withPaths),
+  });
   decoded.set(row.value, list);
   return list;
 }
@@ -61,7 +85,7 @@ const withPaths = (stored: StoredIndex): FieldIndex => ({
   isStrict: isStrict(stored),
 });
 
-export const indexListIn = (rows: RowReader): IndexList => indexListOf(rows.get(indexListKey));
+export const indexListIn = (rows: RowReader): DecodedList => indexListOf(rows.get(indexListKey));
 
 /** The stored properties of the list and of an index, in their stored order. */
 const storedNames = [
@@ -93,14 +117,30 @@ export const selects = ({ prefix, flat }: FieldIndexDefinition, key: string): bo
 export const covers = (definition: FieldIndexDefinition, key: string): boolean =>
   selects(definition, key) && !(isOwnKeyOfQueue(key) && isStrict(definition));
 
+export const indexesCovering = ({ indexesAt }: DecodedList, key: string): FieldIndex[] =>
+  indexesAt(key).filter((each) => covers(each, key));
+
+export const isCovered = ({ indexesAt }: DecodedList, key: string): boolean =>
+  indexesAt(key).some((each) => covers(each, key));
+
+export interface IndexLimits {
+  readonly countMax: number;
+  readonly bytesMax: number;
+}
+
 /** The limit that one more index would exceed. Dropped indexes have a limit too, so that the row stays small. */
 export function exceededLimit(
   { indexes, dropped }: IndexList,
   added: FieldIndexDefinition,
-): "count" | "overlap" | "dropped" | null {
-  if (indexes.length >= fieldIndexesMax) return "count";
-  if (indexes.length + dropped.length >= 2 * fieldIndexesMax) return "dropped";
-  const prefixes = [...indexes, added].map(({ prefix }) => prefix);
-  const countAt = (key: string): number => prefixes.filter((each) => key.startsWith(each)).length;
-  return prefixes.some((prefix) => countAt(prefix) > overlappingIndexesMax) ? "overlap" : null;
+  { countMax, bytesMax }: IndexLimits,
+): "count" | "bytes" | "overlap" | "dropped" | null {
+  const bytesOf = (all: readonly FieldIndexDefinition[]): number =>
+    Buffer.byteLength(JSON.stringify([...all, added].map(definitionOf)));
+  if (indexes.length >= countMax) return "count";
+  if (bytesOf(indexes) > bytesMax) return "bytes";
+  const all = [...indexes, ...dropped];
+  if (all.length >= 2 * countMax || bytesOf(all) > bytesMax) return "dropped";
+  const live = [...indexes, added];
+  const at = prefixTableOf(live);
+  return live.some(({ prefix }) => at(prefix).length > overlappingIndexesMax) ? "overlap" : null;
 }

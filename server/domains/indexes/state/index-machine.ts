@@ -67,18 +67,18 @@ function runIndexCommand(
   rules: IndexRules,
 ): CommandResult {
   let succeeded = true;
-  if (command.op === "create") succeeded = create(write, command);
+  if (command.op === "create") succeeded = create(write, command, rules);
   else if (command.op === "drop") succeeded = drop(write, command);
   else workloadOf(write.rows).rows += slices[command.op](write, rules);
   return { op: "transaction", succeeded, results: [], revision: write.revision };
 }
 
-function create(write: IndexWrite, definition: FieldIndexDefinition): boolean {
+function create(write: IndexWrite, definition: FieldIndexDefinition, rules: IndexRules): boolean {
   const list = indexListIn(write.rows);
   const found = list.indexes.find((each) => isSameIndex(each, definition));
   if (found?.blocked !== undefined) changeIndex(write, found.id, { blocked: undefined });
   if (found !== undefined) return false;
-  if (exceededLimit(list, definition) !== null) return false;
+  if (exceededLimit(list, definition, rules.limits) !== null) return false;
   const id = list.lastId + 1;
   const indexes = [...list.indexes, { ...definition, id, isReady: false }];
   putIndexList(write, { ...list, lastId: id, indexes });

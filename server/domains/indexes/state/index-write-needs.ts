@@ -30,7 +30,14 @@ import type {
 import { firstKeysIn, type RowReader } from "../../../state/rows/rows.ts";
 import { objectIn } from "./field-encoding.ts";
 import { entriesOnlyIn, fieldsOf, storedFields } from "./index-entries.ts";
-import { covers, indexListIn, type FieldIndex } from "./index-list.ts";
+import {
+  covers,
+  indexesCovering,
+  indexListIn,
+  isCovered,
+  type DecodedList,
+  type FieldIndex,
+} from "./index-list.ts";
 import {
   backKey,
   entriesPrefix,
@@ -69,16 +76,16 @@ const changedRange = (range: KeyRange, limit: number): RangeNeed => ({
 const anyRow: PlannedRow = { valueBytes: 4_096 };
 const progressNeed = (id: number): KeyNeed => keyNeed(progressKey(id), anyRow);
 
-/** Adds the rows of `indexes` to the needs of a command for keys. It parses no value. */
-function withIndexNeeds(needs: readonly Need[], indexes: readonly FieldIndex[]): Need[] {
+/** Adds the rows of indexes to the needs of a command for keys. It parses no value. */
+function withIndexNeeds(needs: readonly Need[], list: DecodedList): Need[] {
   const all = needs.map((need): Need => {
     if (need.kind !== "key") return need;
     const { key, use } = need;
     if (isClaimPrefix(key)) return earlyNeed(2, (rows) => expireHolders(rows, key));
-    if (typeof use === "string" || !indexes.some((each) => covers(each, key))) return need;
-    return earlyNeed(rowCountOfPut(indexes, key, use), (rows) => put(rows, key, use));
+    if (typeof use === "string" || !isCovered(list, key)) return need;
+    return earlyNeed(rowCountOfPut(list.indexesAt(key), key, use), (rows) => put(rows, key, use));
   });
-  if (needs.some((need) => mayRemove(need, indexes))) all.push(removalNeed);
+  if (needs.some((need) => mayRemove(need, list))) all.push(removalNeed);
   return all;
 }
 
@@ -103,11 +110,9 @@ function rowCountOfPut(
   return 3 + (hasArray ? Math.min(indexElementsMax, Math.floor(valueBytes / elementBytes)) : 0);
 }
 
-function mayRemove(need: Need, indexes: readonly FieldIndex[]): boolean {
+function mayRemove(need: Need, list: DecodedList): boolean {
   if (!("use" in need) || need.use !== "delete") return need.kind === "expiry";
-  return (
-    need.kind !== "key" || isClaimPrefix(need.key) || indexes.some((each) => covers(each, need.key))
-  );
+  return need.kind !== "key" || isClaimPrefix(need.key) || isCovered(list, need.key);
 }
 
 const removalNeed: StagesNeed = {
@@ -203,7 +208,7 @@ function entryNeeds(rows: RowReader, changes: readonly EntryChange[]): KeyNeed[]
 }
 
 const indexesOf = (rows: RowReader, key: string): FieldIndex[] =>
-  indexListIn(rows).indexes.filter((each) => covers(each, key));
+  indexesCovering(indexListIn(rows), key);
 
 function* put(rows: RowReader, key: string, planned: PlannedRow): Stages {
   let { value = noBytes } = planned;
@@ -235,7 +240,7 @@ function changesOfPut(indexes: readonly FieldIndex[], key: string, value: Uint8A
 }
 
 function* build(rows: RowReader, keysMax: number): Stages {
-  const unfinished = indexListIn(rows).indexes.filter(({ isReady }) => !isReady);
+  const { unfinished } = indexListIn(rows);
   yield [keyNeed(indexListKey, anyRow), ...unfinished.map(({ id }) => progressNeed(id))];
   const built = nextToBuild(rows);
   if (built === undefined) return;
@@ -326,8 +331,8 @@ function claimsOfValue(rows: RowReader, key: string, value: Uint8Array): string[
 
 export const fieldIndexNeeds: DomainNeeds = {
   inEntry(needs, state) {
-    const { indexes } = state.readRows(indexListIn);
-    return indexes.length === 0 ? needs : withIndexNeeds(needs, indexes);
+    const list = state.readRows(indexListIn);
+    return list.indexes.length === 0 ? needs : withIndexNeeds(needs, list);
   },
   inTrial(needs, state) {
     const { indexes } = state.readRows(indexListIn);

@@ -25,7 +25,14 @@ import { RowsLayer } from "../../../state/rows/rows-layer.ts";
 import type { NewRow, Rows, ValueChecks } from "../../../state/rows/rows.ts";
 import type { JsonObject } from "./field-encoding.ts";
 import { fieldsOf, IndexEntries } from "./index-entries.ts";
-import { covers, type FieldIndex, indexListIn } from "./index-list.ts";
+import {
+  covers,
+  type DecodedList,
+  type FieldIndex,
+  indexesCovering,
+  indexListIn,
+  isCovered,
+} from "./index-list.ts";
 import type { IndexWrite } from "./index-rows.ts";
 import { addRemovedKeys } from "./removed-keys.ts";
 import { buildBytesMax, extraEntriesIn, extraEntriesMax, sliceKeys } from "./slices.ts";
@@ -40,19 +47,19 @@ import { workloadOf, type Workload } from "../../../state/rows/memos.ts";
 import type { OpenLayer } from "../../../state/keys/execute.ts";
 
 export interface IndexedWrite extends IndexWrite {
-  readonly indexes: readonly FieldIndex[];
+  readonly list: DecodedList;
   readonly work: Workload;
   readonly rules: IndexRules;
 }
 
 export const indexLayer: OpenLayer = (watched, { entry, rules }, rows) => {
-  const { indexes } = indexListIn(rows);
-  if (indexes.length === 0) return null;
+  const list = indexListIn(rows);
+  if (list.indexes.length === 0) return null;
   const work = workloadOf(rows);
   return new IndexedValues(watched, {
     rows,
     revision: entry.index,
-    indexes,
+    list,
     work,
     rules: rules.indexes,
   });
@@ -68,7 +75,7 @@ class IndexedValues extends RowsLayer {
   constructor(watched: Rows, write: IndexedWrite) {
     super(watched);
     this.#write = write;
-    this.#checks = checksOf(write.rows, write.indexes, write.rules);
+    this.#checks = checksOf(write.rows, write.list, write.rules);
   }
 
   override get checks(): ValueChecks | undefined {
@@ -78,9 +85,9 @@ class IndexedValues extends RowsLayer {
   override put(row: NewRow, revision: Index): RowRevisions | null {
     const before = super.put(row, revision);
     let object: JsonObject | null | undefined;
-    for (const fieldIndex of this.#write.indexes) {
+    for (const fieldIndex of this.#write.list.indexesAt(row.key)) {
       // Slices may have to visit a new key. Bytes limit a build slice too, and so do long arrays.
-      if (before === null && row.key.startsWith(fieldIndex.prefix))
+      if (before === null)
         this.#write.work.slices +=
           1 / sliceKeys + (fieldIndex.isReady ? 0 : row.value.byteLength / buildBytesMax);
       if (!covers(fieldIndex, row.key)) continue;
@@ -105,18 +112,17 @@ class IndexedValues extends RowsLayer {
 
   override remove(key: string, why?: "delete" | "expire"): RowRevisions | null {
     const before = super.remove(key, why);
-    if (before !== null && this.#write.indexes.some((each) => covers(each, key)))
-      this.#removed.push(key);
+    if (before !== null && isCovered(this.#write.list, key)) this.#removed.push(key);
     return before;
   }
 
   finish(): void {
     for (const entries of this.#entries.values()) this.#write.work.rows += entries.finish();
     if (this.#removed.length === 0) return;
-    const ids = this.#write.indexes
-      .filter((each) => this.#removed.some((key) => covers(each, key)))
-      .map(({ id }) => id);
-    addRemovedKeys(this.#write, this.#removed, ids);
+    const ids = new Set<number>();
+    for (const key of this.#removed)
+      for (const { id } of indexesCovering(this.#write.list, key)) ids.add(id);
+    addRemovedKeys(this.#write, this.#removed, [...ids]);
   }
 
   #entriesOf(id: number): IndexEntries {

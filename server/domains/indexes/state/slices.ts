@@ -16,6 +16,7 @@ import { entriesIn, fieldsOf, IndexEntries, storedFields } from "./index-entries
 import {
   changeIndex,
   covers,
+  indexesCovering,
   indexListIn,
   putIndexList,
   type BlockedBuild,
@@ -61,7 +62,7 @@ export const blockersOf = ({ blocked }: FieldIndex): string[] =>
 
 /** A build reads no clock, so an overdue key can block it. The block lasts only while its keys exist. */
 const resumable = (rows: RowReader): FieldIndex[] =>
-  indexListIn(rows).indexes.filter((each) =>
+  indexListIn(rows).unfinished.filter((each) =>
     blockersOf(each).some((key) => rows.revisions(key) === null),
   );
 
@@ -77,9 +78,7 @@ export function nextToBuild(rows: RowReader): FieldIndex | undefined {
     const { entries, skipped } = progressIn(rows, id);
     return entries + skipped;
   };
-  const unfinished = indexListIn(rows).indexes.filter(
-    ({ isReady, blocked }) => !isReady && blocked === undefined,
-  );
+  const unfinished = indexListIn(rows).unfinished.filter(({ blocked }) => blocked === undefined);
   return unfinished.sort((a, b) => sizeOf(a) - sizeOf(b))[0];
 }
 
@@ -140,13 +139,12 @@ function build(write: IndexWrite, rules: IndexRules): number {
 
 /** The parts of the next sweep slice. A key counts once for each index that covers it. */
 export function partsToSweep(rows: RowReader): (readonly string[])[] {
-  const { indexes } = indexListIn(rows);
+  const list = indexListIn(rows);
   const parts: (readonly string[])[] = [];
   let count = 0;
   for (const keys of partsIn(rows)) {
     parts.push(keys);
-    for (const key of keys)
-      count += Math.max(1, indexes.filter((each) => covers(each, key)).length);
+    for (const key of keys) count += Math.max(1, indexesCovering(list, key).length);
     if (count >= sliceKeys) break;
   }
   return parts;

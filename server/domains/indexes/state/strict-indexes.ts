@@ -21,6 +21,8 @@
 import { pendingMsIn } from "../../../../client/wire/pending-result.ts";
 import {
   arrayFieldOf,
+  definitionsBytesMax,
+  fieldIndexesMax,
   fieldTextLengthMax,
   indexElementsMax,
   writtenElementsMax,
@@ -46,7 +48,13 @@ import {
   type JsonObject,
 } from "./field-encoding.ts";
 import { entriesIn, storedFields } from "./index-entries.ts";
-import { covers, selects, type FieldIndex } from "./index-list.ts";
+import {
+  covers,
+  selects,
+  type DecodedList,
+  type FieldIndex,
+  type IndexLimits,
+} from "./index-list.ts";
 import { entryKey, indexRowsPrefix, keyOfEntry, progressIn } from "./index-rows.ts";
 
 /** Whether a put of the key changes the index. */
@@ -91,6 +99,7 @@ export interface CheckedValue {
 
 /** The members of `Rules` for indexes. */
 export interface IndexRules {
+  readonly limits: IndexLimits;
   readonly objectIn: typeof objectIn;
   /** Null if a strict index can know all claims of the value. */
   readonly unreadable: (
@@ -100,6 +109,7 @@ export interface IndexRules {
 }
 
 export const indexRules: IndexRules = {
+  limits: { countMax: fieldIndexesMax, bytesMax: definitionsBytesMax },
   objectIn,
   unreadable({ unique, paths }, { object }) {
     const at = unique === true && object !== null ? uncomparableFieldOf(object, paths) : -1;
@@ -199,27 +209,26 @@ export class IndexCheck {
 /** The checks for one log entry. Undefined if no index is strict. `rows` must not show the key form of jobs. */
 export function checksOf(
   rows: RowReader,
-  indexes: readonly FieldIndex[],
+  list: DecodedList,
   rules: IndexRules,
 ): ValueChecks | undefined {
-  const strict = indexes.filter(({ isStrict }) => isStrict);
-  return strict.length === 0 ? undefined : new StrictIndexes(rows, strict, rules);
+  return list.strict.length === 0 ? undefined : new StrictIndexes(rows, list, rules);
 }
 
 class StrictIndexes implements ValueChecks {
   readonly #rows: RowReader;
-  readonly #indexes: readonly FieldIndex[];
+  readonly #list: DecodedList;
   readonly #rules: IndexRules;
   #elementsLeft = writtenElementsMax;
 
-  constructor(rows: RowReader, indexes: readonly FieldIndex[], rules: IndexRules) {
+  constructor(rows: RowReader, list: DecodedList, rules: IndexRules) {
     this.#rules = rules;
     this.#rows = rows;
-    this.#indexes = indexes;
+    this.#list = list;
   }
 
   covers(key: string): boolean {
-    return this.#indexes.some((each) => selects(each, key));
+    return this.#list.indexesAt(key).some((each) => each.isStrict && selects(each, key));
   }
 
   rejectionOfName(key: string, value: Uint8Array): Rejection | null {
@@ -232,7 +241,7 @@ class StrictIndexes implements ValueChecks {
     const isEvaded = (each: FieldIndex): boolean =>
       selects(each, key) &&
       tuplesOf(object, each.paths).some((tuple) => arrayFieldOf(each) >= 0 || isClaim(tuple));
-    return this.#indexes.some(isEvaded) ? { reason: "keyOfQueue", key, numbers: [] } : null;
+    return this.#list.strict.some(isEvaded) ? { reason: "keyOfQueue", key, numbers: [] } : null;
   }
 
   rejectionOf(changes: ValueChanges): Rejection | null {
@@ -242,9 +251,10 @@ class StrictIndexes implements ValueChecks {
       if (row !== null && this.covers(key) && !jobValues.includes(key))
         values.push({ key, value: row.value, object: this.#rules.objectIn(row.value) });
     }
+    if (values.length === 0) return null;
     const tooMany = this.#takeElements(values);
     if (tooMany !== null) return tooMany;
-    for (const fieldIndex of this.#indexes) {
+    for (const fieldIndex of this.#list.strict) {
       const indexed = values.filter(({ key }) => isIndexed(this.#rows, fieldIndex, key));
       if (indexed.length === 0) continue;
       const check = new IndexCheck(this.#rows, fieldIndex, { rules: this.#rules, changes });
@@ -259,7 +269,7 @@ class StrictIndexes implements ValueChecks {
   /** A value counts with its new elements, or with its old ones if they are more. */
   #takeElements(values: readonly CheckedValue[]): Rejection | null {
     let left = this.#elementsLeft;
-    for (const fieldIndex of this.#indexes) {
+    for (const fieldIndex of this.#list.strict) {
       if (arrayFieldOf(fieldIndex) < 0) continue;
       for (const { key, object } of values) {
         if (!isIndexed(this.#rows, fieldIndex, key)) continue;

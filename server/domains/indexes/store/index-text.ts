@@ -1,6 +1,7 @@
 /** Indexes in messages and in the output of commands. */
 
 import {
+  definitionsBytesMax,
   fieldIndexesMax,
   indexElementsMax,
   overlappingIndexesMax,
@@ -71,6 +72,8 @@ export function progressText(status: IndexStatus): string {
 }
 
 export const limitTexts = {
+  earlierCount: `more indexes need the feature release-3, which allows ${fieldIndexesMax}; upgrade all nodes and end the hold, or delete an index first`,
+  bytes: `the definitions of all indexes of a keyspace can have at most ${definitionsBytesMax} bytes; delete an index first, or use shorter prefixes and fields`,
   count: `a keyspace can have at most ${fieldIndexesMax} indexes; delete one first`,
   overlap: `a key can be under the prefixes of at most ${overlappingIndexesMax} indexes; delete one of them first`,
   dropped: "too many deleted indexes still have entries; retry when fewer indexes are dropping",

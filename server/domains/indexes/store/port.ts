@@ -7,6 +7,8 @@ import type { ReadOptions } from "../../../store/options.ts";
 import type { IndexPort } from "./index-port.ts";
 import { ReplicaIndexes } from "./replica-indexes.ts";
 import { encodeIndexCommand, indexMachineNumber } from "../state/field-index.ts";
+import { indexRules } from "../state/strict-indexes.ts";
+import { shallowIndexRules } from "../../../state/earlier/shallow-indexes.ts";
 
 declare module "../../../api/access/domain-ports.ts" {
   interface DomainPorts {
@@ -35,6 +37,7 @@ export const port: PortDeclaration<"indexes"> = {
           options,
         ),
       resumesBuilds: () => replica.hasFeature("release-3"),
+      limits: () => (replica.hasFeature("release-3") ? indexRules : shallowIndexRules).limits,
     }),
   methods: {
     create: { effect: "write", optionsAt: 1, needs: one("admin"), onShard },

@@ -11,6 +11,7 @@ import type { Index } from "../../../raft/entry.ts";
 import type { CommandResult, Query } from "../../../state/commands/command.ts";
 import {
   definitionOf,
+  fieldIndexesMax,
   isInexact,
   type FieldIndexCommand,
   type FieldIndexDefinition,
@@ -22,7 +23,13 @@ import {
   uncomparableFieldOf,
   type JsonObject,
 } from "../state/field-encoding.ts";
-import { exceededLimit, indexListOf, isSameIndex, type FieldIndex } from "../state/index-list.ts";
+import {
+  exceededLimit,
+  indexListOf,
+  isSameIndex,
+  type FieldIndex,
+  type IndexLimits,
+} from "../state/index-list.ts";
 import {
   entriesPrefix,
   indexListKey,
@@ -62,6 +69,8 @@ export interface ReplicaIndexesOptions extends Pick<Store, "list" | "count"> {
   readonly shortage: () => IndexStatus["paused"];
   /** Whether the leader resumes a blocked build when one of its keys is removed. */
   readonly resumesBuilds: () => boolean;
+  /** The limits under the features that are in force. */
+  readonly limits: () => IndexLimits;
 }
 
 type Seen = { readonly revision: Index };
@@ -135,8 +144,10 @@ export class ReplicaIndexes implements IndexPort {
     if (!seen.ok) return notApplied(seen);
     const found = seen.indexes.find((each) => isSameIndex(each, definition));
     if (found === undefined) {
-      const limit = exceededLimit(seen, definition);
-      return limit === null ? changedMeanwhile : conflict(limitTexts[limit], "prefix");
+      const limit = exceededLimit(seen, definition, this.#options.limits());
+      if (limit === null) return changedMeanwhile;
+      const isEarlier = limit === "count" && seen.indexes.length < fieldIndexesMax;
+      return conflict(limitTexts[isEarlier ? "earlierCount" : limit], "prefix");
     }
     const known = await this.#statusOf(found, seen);
     return known.ok

@@ -8,6 +8,7 @@ import { fakeClient } from "../../../client/fake-server.ts";
 import { lastOfCursor } from "../../../../server/api/operations/listing-fields.ts";
 import { cursorAfter } from "../../../../server/api/query.ts";
 import type { Rights } from "../../../../server/store/tokens.ts";
+import { TestStore } from "../../test-store.ts";
 import { client, type Answered } from "../../asker.ts";
 
 const definition = { prefix: "user/", fields: ["team", "score"], flat: false };
@@ -99,14 +100,25 @@ test("an invalid definition writes nothing", async () => {
   assert.is(store.writes, 0);
 });
 
+test("a keyspace has more than 64 indexes, until their definitions are too large", async () => {
+  const { ask } = client();
+  const fields = Array.from("abcd", (name) => name.repeat(256)).join();
+  const create = (at: number) =>
+    ask("PUT", `/v1/indexes?prefix=${at}/${"x".repeat(1_000)}&fields=${fields}`);
+  let at = 0;
+  while ((await create(at)).status === 200) at++;
+  assert.ok(at > 64);
+  assert.match((await create(at)).text, /409.*at most 262144 bytes.*not_applied/);
+});
+
 test("each limit of indexes is named when it is reached", async () => {
-  const { ask, store } = client();
+  const { ask, store } = client({}, new TestStore({ featuresOf: "2.0.0" }));
   const create = (prefix: string, field = "a") =>
     ask("PUT", `/v1/indexes?prefix=${prefix}/&fields=${field}`);
   for (const field of "abcdefgh") assert.is((await create("a", field)).status, 200);
   assert.match((await create("a/b")).text, /409.*at most 8 indexes.*not_applied/);
   for (let at = 8; at < 64; at++) assert.is((await create(`${at}`)).status, 200);
-  assert.match((await create("b")).text, /409.*at most 64 indexes/);
+  assert.match((await create("b")).text, /409.*the feature release-3, which allows 256/);
   store.holdsIndexSlices = true;
   for (let at = 0; at <= 64; at++) {
     assert.is((await create("a")).status, 200);

@@ -7,6 +7,7 @@ import { prefixRange } from "../../../../../../server/state/commands/key-range.t
 import { transactionOf } from "../../../../../../server/state/commands/transaction.ts";
 import { newestRules } from "../../../../../../server/state/keys/newest-rules.ts";
 import { effectOfWrite } from "../../../../../../server/state/keys/write-effect.ts";
+import { prefixTableOf } from "../../../../../../server/domains/indexes/state/prefix-table.ts";
 import { Random } from "../../../../../raft/random.ts";
 import {
   definitions,
@@ -124,7 +125,7 @@ test("a build, a large deletion and a drop work in slices, and leave no rows", (
   });
 });
 
-test("at most 8 indexes overlap, and at most 64 exist", () => {
+test("at most 8 indexes overlap, and at most 256 exist, or 64 before `release-3`", () => {
   withScene((scene) => {
     const isCreated = (prefix: string, field = "a") =>
       doForIndex(scene, { ...byA, op: "create", prefix, fields: [field] });
@@ -132,7 +133,41 @@ test("at most 8 indexes overlap, and at most 64 exist", () => {
     for (const prefix of ["", "u/", "u/x/"]) assert.not(isCreated(prefix));
     for (let at = 8; at < 64; at++) assert.ok(isCreated(`${at}/`));
     assert.not(isCreated("other/"));
+    scene.bringIntoForce(["release-3"]);
+    for (let at = 64; at < 256; at++) assert.ok(isCreated(`${at}/`));
+    assert.not(isCreated("other/"));
   });
+});
+
+test("the definitions of all indexes have at most 256 KiB, with the dropped ones", () => {
+  withScene((scene) => {
+    scene.bringIntoForce(["release-3"]);
+    const fields = Array.from("abcd", (name) => name.repeat(256));
+    const does = (op: "create" | "drop", at: number) =>
+      doForIndex(scene, { op, prefix: `${at}/`.padEnd(1_024, "x"), fields, flat: false });
+    let count = 0;
+    while (does("create", count)) count++;
+    assert.is(count, 124);
+    assert.ok(does("drop", 0));
+    assert.not(does("create", count));
+    finishSlices(scene);
+    assert.ok(does("create", count));
+  });
+});
+
+test("the table of prefixes finds the items that a filter finds, in their order", () => {
+  const random = new Random(7);
+  const draw = () =>
+    Array.from({ length: random.below(5) }, () => random.pick(["a", "/", "😀", "😁"])).join("");
+  for (let round = 0; round < 100; round++) {
+    const all = Array.from({ length: random.below(20) }, (_, id) => ({ id, prefix: draw() }));
+    const find = prefixTableOf(all);
+    for (const key of Array.from({ length: 30 }, draw))
+      assert.equal(
+        find(key),
+        all.filter(({ prefix }) => key.startsWith(prefix)),
+      );
+  }
 });
 
 test("the effect of a write on a quota includes its entries", () => {
