@@ -35,6 +35,7 @@ import { checkOptions } from "../requests/option-checks.ts";
 import {
   onlySignal,
   optionsAtCall,
+  recencyOf,
   type CallOptions,
   type RecencyOptions,
 } from "../requests/options.ts";
@@ -124,7 +125,7 @@ export interface IndexListing<Item> extends ItemListing<Item> {
 }
 
 export interface IndexPort extends RequestPort {
-  readonly keys: Pick<KeyCalls, "list" | "count" | "get" | "txn">;
+  readonly keys: Pick<KeyCalls, "list" | "count" | "get" | "txn" | "query">;
   readonly timeoutMs: number;
 }
 
@@ -500,9 +501,6 @@ function queryAtCall(query: GivenQuery): GivenQuery {
   const copied = Array.isArray(equals) ? [...(equals as unknown[])] : equals;
   return { ...optionsAtCall(query), equals: copied, startsWith, cursor };
 }
-
-const recencyOf = ({ signal, level, minRevision, maxStale }: RecencyOptions) =>
-  ({ signal, level, minRevision, maxStale }) as RecencyOptions;
 
 function indexListing<Item>(
   pages: AsyncGenerator<Page, void>,

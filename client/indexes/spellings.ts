@@ -38,9 +38,13 @@ export type Speller = (
 export type SampleSource = (equals: readonly FieldValue[]) => AsyncIterable<Entry>;
 
 /** `read` and `write` return undefined if the schema rejects their argument. */
-interface Probe {
+export interface Probe {
+  /** The stored part of the sample. */
+  readonly sampled?: unknown;
   read(json: unknown): unknown;
   write(value: unknown): unknown;
+  /** Unlike `write`, it lets a codec round the value. */
+  encode(value: unknown): unknown;
   /** Whether a put accepts the value, and stores no field for it. */
   omits(value: unknown): boolean;
 }
@@ -119,11 +123,11 @@ function convertedError(field: string, option: string): KvError {
 const means = (given: unknown, other: unknown): boolean =>
   other !== null && lostPlaceOf(given, other) === null;
 
-const isSpellingOf = (given: unknown, other: unknown): boolean =>
+export const isSpellingOf = (given: unknown, other: unknown): boolean =>
   typeof given === typeof other && means(given, other);
 
 /** Undefined unless a put would store the value in a form that means it. */
-function storedFormOf(probe: Probe, given: unknown): FieldValue | bigint | undefined {
+export function storedFormOf(probe: Probe, given: unknown): FieldValue | bigint | undefined {
   let form = probe.write(given);
   // A query has a `Date` as its text.
   if (form === undefined && isDateText(given)) form = probe.write(new Date(given));
@@ -143,7 +147,7 @@ function isAmbiguous(probe: Probe, given: unknown, form: unknown): boolean {
 
 // ------------------------------------------------------------------ probes
 
-const pathOf = (field: string): Path => field.replace("[]", ".[]").split(".");
+export const pathOf = (field: string): Path => field.replace("[]", ".[]").split(".");
 
 /** The fields of an index that do not fit the schema. */
 export interface UnfitFields {
@@ -172,7 +176,7 @@ interface SampleSearch {
   readonly asked: unknown;
 }
 
-async function probesOf(
+export async function probesOf(
   conversion: Conversion<unknown>,
   field: string,
   { entries, asked }: SampleSearch,
@@ -231,7 +235,11 @@ function probeOf(conversion: Conversion<unknown>, path: Path, sample?: Sample): 
     conversion.decode(bytesOf(stringifyJson(withPart(sample?.json, path, json)))).value;
   const write = (value: unknown) =>
     parseJson(strictTextOf(conversion.written(withPart(sample?.value, path, value)).bytes));
+  const encode = (value: unknown) =>
+    parseJson(conversion.textOf(withPart(sample?.value, path, value)));
   return {
+    sampled: sample && (partAt(sample.json, path) ?? undefined),
+    encode: (value) => attempt(() => partAt(encode(value), path))?.value,
     read: (json) => attempt(() => contentOf(partAt(read(json), path)))?.value,
     write: (value) => attempt(() => partAt(write(value), path))?.value,
     omits(value) {

@@ -28,7 +28,7 @@ const longPath =
   /^\/v1\/(?:(?:kv|history|series|indexes\/rows)(?:\?|$)|kv\/[^?]*\?(?:.*&)?revision=|jobs\/[^/?]+$)/;
 
 export const isLongRead = ({ method, path, waitMs = 0 }: Call): boolean =>
-  method === "GET" && waitMs === 0 && longPath.test(path);
+  method === "GET" ? waitMs === 0 && longPath.test(path) : /^\/v1\/query(?:\?|$)/.test(path);
 
 export interface LongReadOptions {
   /** Sends the request, and calls `onData` for each part of the response. */

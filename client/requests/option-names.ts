@@ -25,6 +25,7 @@ const waiting = [...call, "ttl", "wait"] as const;
 const jobGroupNames = ["group", "groupMax"] as const;
 const indexQuery = [...read, "equals", "start", "end", "startsWith"] as const;
 const indexList = [...indexQuery, "reverse", "limit", "cursor", "once"] as const;
+const filter = [...read, "where", "scanMax"] as const;
 const rows = [...range, "after", "limit", "reverse"] as const;
 const timesOfSeries = ["from", "to"] as const;
 
@@ -103,6 +104,10 @@ const listings = {
   "index.keys": reads(indexList),
   "index.first": reads([...indexQuery, "reverse", "once"]),
   "index.count": reads(indexQuery),
+  findMany: reads([...filter, "orderBy", "limit", "cursor"]),
+  findFirst: reads([...filter, "orderBy", "cursor"]),
+  "count with where": reads(filter),
+  totals: reads([...filter, "by", "sum"]),
 };
 
 const namesIn = (table: Readonly<Record<string, Declaration>>): string[] => [
@@ -110,7 +115,16 @@ const namesIn = (table: Readonly<Record<string, Declaration>>): string[] => [
 ];
 
 /** The options that narrow a listing or a count, of keys or of an index. */
-const narrowingNames = without(namesIn(listings), [...read, "oneInstant", "reverse", "once"]);
+const narrowingNames = without(namesIn(listings), [
+  ...read,
+  "oneInstant",
+  "reverse",
+  "once",
+  "scanMax",
+  "orderBy",
+  "by",
+  "sum",
+]);
 
 /** `test/client/option-names.test.ts` compares the options with the types. */
 export const checkedMethods = {

@@ -194,3 +194,6 @@ export function optionsAtCall<T extends object>(options: T): T {
   for (const name of inheritedNames as (keyof T)[]) if (name in options) copy[name] = options[name];
   return copy;
 }
+
+export const recencyOf = ({ signal, level, minRevision, maxStale }: RecencyOptions) =>
+  ({ signal, level, minRevision, maxStale }) as RecencyOptions;

@@ -14,10 +14,10 @@ export interface RequestChannel {
   readonly slots: { readonly ask: (call: Call) => Promise<Reply> };
 }
 
-/** A `GET`. With `isWaiting`, the node is told how long it may hold the request. */
+/** A `GET`, or with a `body` a `POST` that changes nothing. With `isWaiting`, the node is told how long it may hold the request. */
 export interface ReadRequest extends Pick<
   RawRequest,
-  "path" | "headers" | "also" | "waitMs" | "holdMs" | "pin"
+  "path" | "headers" | "body" | "also" | "waitMs" | "holdMs" | "pin"
 > {
   readonly isWaiting?: boolean;
 }

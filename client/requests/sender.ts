@@ -56,6 +56,9 @@ export class RequestSender {
     { signal, ...recency }: RecencyOptions,
   ): Promise<Reply> {
     const timing = timingOf(call.path, recency, isWaiting);
-    return this.request({ ...call, method: "GET", timing }, { signal });
+    if (call.body === undefined)
+      return this.request({ ...call, method: "GET", timing }, { signal });
+    const read = { write: false, repeatable: true, timing, signal };
+    return this.#slots.ask({ ...call, method: "POST", ...read });
   }
 }

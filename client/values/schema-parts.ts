@@ -1,12 +1,14 @@
 /** Looks into the schemas of Zod 3 and 4, Zod Mini, Valibot and ArkType, because a Standard Schema can only validate a whole value. */
 
 import { attempt } from "./attempt.ts";
-import type { StandardSchema } from "./schema.ts";
+import { checkOf, type StandardSchema } from "./schema.ts";
 
 export interface SchemaParts {
   readonly fields?: Readonly<Record<string, StandardSchema>> | undefined;
   /** Whether the schema also keeps fields that are not in `fields`. */
   readonly isOpen?: boolean | undefined;
+  /** The schema of a field that is not in `fields`, as in a record. It may throw if there is no such schema. */
+  readonly otherField?: ((name: string) => StandardSchema | undefined) | undefined;
   readonly element?: StandardSchema | undefined;
   /** Whether its values are texts, numbers or the like, which have no parts. */
   readonly isScalar?: boolean | undefined;
@@ -14,6 +16,14 @@ export interface SchemaParts {
   readonly options?: readonly StandardSchema[] | undefined;
   /** Whether the schema may change its parts after their own schemas have run. */
   readonly rewrites?: boolean | undefined;
+  /** Whether a function of the program or a codec takes part in reading the value. */
+  readonly converts?: boolean | undefined;
+  /** The stored values in whose place a read shows a fallback. */
+  readonly fallsBack?: "invalid" | "null" | undefined;
+  /** Whether the schema takes any fields, and adds none, as a record does. */
+  readonly addsNoFields?: boolean | undefined;
+  /** The value that a read shows if one of `fields` is missing. It may throw if the field is required. */
+  readonly shownForMissing?: ((name: string) => unknown) | undefined;
 }
 
 /** The names of such types in Zod and Valibot, in lower case. */
@@ -22,8 +32,20 @@ const scalarTypes = new Set([
   ...["literal", "template_literal", "enum", "nativeenum", "picklist"],
 ]);
 
+const openTypes = new Set(["any", "unknown", "record", "never"]);
+
+/** Zod passes undefined to the schema of a missing field. */
+const missingInZod = (fields: SchemaParts["fields"]) => (name: string) =>
+  fields?.[name] && checkOf(fields[name])(undefined);
+
+/** The other libraries declare a default as a value or as a function, and pass it to the schema of the field. */
+const shownDefault = (schema: StandardSchema, given: unknown): unknown =>
+  given === undefined ? undefined : checkOf(schema)(typeof given === "function" ? given() : given);
+
 interface ZodDefinition {
   readonly type: string;
+  readonly valueType?: StandardSchema;
+  readonly keyType?: { readonly _zod: { readonly values?: unknown } };
   readonly shape?: SchemaParts["fields"];
   readonly catchall?: { readonly _zod: { readonly def: { readonly type: string } } };
   readonly element?: StandardSchema;
@@ -33,7 +55,7 @@ interface ZodDefinition {
   readonly checks?: readonly { readonly _zod: { readonly def: { readonly check: string } } }[];
 }
 
-interface Zod3Definition extends Pick<ZodDefinition, "options" | "innerType"> {
+interface Zod3Definition extends Pick<ZodDefinition, "options" | "innerType" | "valueType"> {
   readonly typeName: string;
   readonly shape?: () => SchemaParts["fields"];
   readonly unknownKeys?: string;
@@ -55,18 +77,37 @@ function partsOfZod(schema: ZodSchema): SchemaParts {
   const isOpen = catchall !== undefined && catchall._zod.def.type !== "never";
   const isScalar = scalarTypes.has(type);
   const rewrites = !isScalar && checks?.some((each) => each._zod.def.check === "overwrite");
-  return { fields: shape, isOpen, element, isScalar, options: inner ? [inner] : options, rewrites };
+  return {
+    fields: shape,
+    isOpen,
+    element,
+    isScalar,
+    options: inner ? [inner] : options,
+    rewrites,
+    converts: type === "pipe" || type === "transform",
+    fallsBack: type === "catch" ? "invalid" : undefined,
+    // A record with an enum as its key has all these keys.
+    addsNoFields: openTypes.has(type) && schema._zod.def.keyType?._zod.values === undefined,
+    otherField: () => schema._zod?.def.valueType ?? (catchall as StandardSchema | undefined),
+    shownForMissing: missingInZod(shape),
+  };
 }
 
 function partsOfZod3(definition: Zod3Definition): SchemaParts {
   const { typeName, shape, unknownKeys, catchall, type, options, innerType, effect } = definition;
   const inner = effect?.type === "refinement" ? definition.schema : innerType;
+  const type3 = typeName.replace("Zod", "").toLowerCase();
   return {
     fields: shape?.(),
     isOpen: unknownKeys === "passthrough" || catchall?._def.typeName !== "ZodNever",
     element: typeName === "ZodArray" ? type : undefined,
-    isScalar: scalarTypes.has(typeName.replace("Zod", "").toLowerCase()),
+    isScalar: scalarTypes.has(type3),
     options: inner ? [inner] : options,
+    converts: type3 === "pipeline" || (type3 === "effects" && inner === undefined),
+    fallsBack: type3 === "catch" ? "invalid" : undefined,
+    addsNoFields: openTypes.has(type3),
+    otherField: () => definition.valueType ?? (catchall as StandardSchema | undefined),
+    shownForMissing: missingInZod(shape?.()),
   };
 }
 
@@ -78,7 +119,11 @@ interface ValibotStep {
 }
 
 interface ValibotSchema extends ValibotStep, Pick<SchemaParts, "options"> {
-  readonly entries?: SchemaParts["fields"];
+  readonly entries?: Readonly<Record<string, StandardSchema & ValibotSchema>>;
+  readonly default?: unknown;
+  readonly fallback?: unknown;
+  readonly value?: StandardSchema;
+  readonly rest?: StandardSchema;
   readonly item?: StandardSchema;
   readonly wrapped?: StandardSchema;
 }
@@ -100,6 +145,7 @@ function partsOfValibot(schema: ValibotSchema): SchemaParts {
     .filter(({ kind }) => kind === "transformation" || kind === "schema");
   const keepsScalar = (step: ValibotStep): boolean =>
     isScalar && (scalarTypes.has(step.type) || scalarTransformations.has(step.type));
+  const replacesNull = type.startsWith("null") && (schema.default ?? null) !== null;
   return {
     fields: entries,
     isOpen: type !== "object" && type !== "strict_object",
@@ -108,16 +154,30 @@ function partsOfValibot(schema: ValibotSchema): SchemaParts {
     // The `options` of an enum are values.
     options: wrapped ? [wrapped] : type === "union" || type === "variant" ? options : undefined,
     rewrites: !changes.every(keepsScalar),
+    converts: !changes.every(keepsScalar),
+    fallsBack: schema.fallback !== undefined ? "invalid" : replacesNull ? "null" : undefined,
+    addsNoFields: openTypes.has(type),
+    otherField: () => schema.value ?? schema.rest,
+    shownForMissing(name) {
+      const entry = entries?.[name];
+      if (entry?.default !== undefined && /optional|nullish/.test(entry.type))
+        return shownDefault(entry, entry.default);
+      return entry && shownDefault(entry, entry.fallback);
+    },
   };
 }
 
 interface ArkSchema extends StandardSchema {
-  readonly props: readonly { readonly key: PropertyKey; readonly value: StandardSchema }[];
+  readonly props: readonly {
+    readonly key: PropertyKey;
+    readonly value: StandardSchema;
+    readonly default?: unknown;
+  }[];
   readonly json: { readonly undeclared?: string; readonly index?: unknown };
   readonly out: ArkSchema;
   extract(definition: string): ArkSchema;
   extends(definition: string): boolean;
-  get(index: number): StandardSchema;
+  get(name: number | string): StandardSchema;
 }
 
 /** ArkType throws if a schema has no such parts. */
@@ -126,11 +186,17 @@ function partsOfArk(schema: ArkSchema): SchemaParts {
   if (object.extends("never"))
     return {
       isScalar: schema.out.extends("string | number | bigint | boolean | null | undefined"),
+      converts: JSON.stringify(schema.json).includes('"morphs"'),
     };
   if (object.extends("Array")) return { element: object.get(0) };
   return {
     fields: Object.fromEntries(object.props.map(({ key, value }) => [key, value])),
     isOpen: object.json.undeclared === undefined || object.json.index !== undefined,
+    otherField: (name) => object.get(name),
+    shownForMissing(name) {
+      const prop = object.props.find(({ key }) => key === name);
+      return prop && shownDefault(prop.value, prop.default);
+    },
   };
 }
 
@@ -142,12 +208,12 @@ const partsByVendor = new Map<string, (schema: never) => SchemaParts>([
 
 const known = new WeakMap<StandardSchema, SchemaParts>();
 
-/** Has no members if the parts cannot be known. */
+/** Has only `converts` if the parts cannot be known. */
 export function partsOfSchema(schema: StandardSchema): SchemaParts {
   let parts = known.get(schema);
   if (parts === undefined) {
     const find = () => partsByVendor.get(schema["~standard"].vendor)?.(schema as never);
-    known.set(schema, (parts = attempt(find)?.value ?? {}));
+    known.set(schema, (parts = attempt(find)?.value ?? { converts: true }));
   }
   return parts;
 }

@@ -317,6 +317,7 @@ const clientRooms: Readonly<Record<string, readonly string[]>> = {
   "client/keyspaces/": ["client/values/", "client/sockets/", "client/requests/"],
   "client/keys/": ["client/values/", "client/requests/"],
   "client/indexes/": ["client/values/", "client/requests/", "client/keys/"],
+  "client/queries/": ["client/values/", "client/requests/", "client/keys/", "client/indexes/"],
   "client/watch/": ["client/values/", "client/requests/", "client/keys/"],
   "client/locks/": ["client/values/", "client/requests/"],
   "client/streams/": ["client/values/", "client/requests/", "client/keys/", "client/watch/"],

@@ -1,0 +1,168 @@
+/**
+ * A program asks with the values that it reads, and the nodes compare stored JSON. This file translates between the two for one
+ * field, with the probes of `indexes/spellings.ts`. A field has one of three *kinds*:
+ *
+ *   plain       It is stored as it is read, apart from spellings. All tests work.
+ *   ordered     A codec converts it and keeps its order, as from a date to seconds. Equalities, bounds and orders work.
+ *   unordered   Only equalities work.
+ *
+ * If a function takes part in reading the field, a fixed list of trial values decides the kind.
+ */
+
+import { isSpellingOf, storedFormOf, type Probe } from "../indexes/spellings.ts";
+import { badArgument, type KvError } from "../values/error.ts";
+import { isDateText } from "../values/respelling.ts";
+import { partsOfSchema, type SchemaParts } from "../values/schema-parts.ts";
+import type { StandardSchema } from "../values/schema.ts";
+import { compareScalars, type Scalar } from "../wire/query.ts";
+import type { Value } from "./checked-filter.ts";
+
+export type Bound = "lt" | "lte" | "gt" | "gte";
+
+export interface FieldSource {
+  readonly field: string;
+  /** The schemas of the field. Null if they are unknown. */
+  readonly schemas: readonly StandardSchema[] | null;
+  readonly probes: readonly Probe[];
+}
+
+export function formError(field: string, problem: string): KvError {
+  const advice = "query by the stored form, through kv.typed(json(), prefix)";
+  return badArgument(`\`${field}\` ${problem}; ${advice}`, "where");
+}
+
+/** The value that a read shows in place of a stored null, or of any invalid value. */
+interface Fallback {
+  readonly of: NonNullable<SchemaParts["fallsBack"]>;
+  readonly value: unknown;
+}
+
+export class FieldForm {
+  readonly #field: string;
+  readonly #probes: readonly Probe[];
+  readonly #kind: "plain" | "ordered" | "unordered";
+  readonly #fallback: Fallback | undefined;
+
+  constructor({ field, schemas, probes }: FieldSource) {
+    this.#field = field;
+    this.#probes = probes;
+    const parts = schemas?.flatMap(withInnerParts);
+    const kinds = (parts?.some(({ converts }) => converts) ?? true) ? probes.map(kindOf) : [];
+    const [kind = "plain", ...others] = kinds;
+    if (others.some((other) => other !== kind) || (kind !== "plain" && disagree(probes)))
+      throw formError(field, "is converted differently in the branches of a union");
+    this.#kind = kind;
+    const of = parts?.find(({ fallsBack }) => fallsBack)?.fallsBack;
+    this.#fallback = of && { of, value: probes[0]?.read(of === "null" ? null : { "": [] }) };
+  }
+
+  /** The stored values that a read shows as `given`. */
+  spellingsOf(given: Value, probes = this.#probes): Scalar[] {
+    const isFallback = this.#fallback?.value === given;
+    if (isFallback && this.#fallback?.of === "invalid") throw this.#fallbackError();
+    const isPlain = this.#kind === "plain";
+    if (isPlain && typeof given !== "string") return isFallback ? [given, null] : [given];
+    const forms = probes
+      .map((probe) => storedFormOf(probe, given))
+      .filter((it) => it !== undefined);
+    if (forms.some((form) => typeof form === "bigint"))
+      throw formError(this.#field, "is stored as an integer that is too large to compare");
+    if (!isPlain && forms.length === 0) throw this.#conversionError("this value has no such form");
+    // Null would select the keys without the field.
+    const all = isPlain ? [given, ...forms.filter((form) => form !== null)] : forms;
+    return [...new Set(isFallback ? [...all, null] : all)] as Scalar[];
+  }
+
+  boundOf(name: Bound, given: Value): [Bound, Scalar] {
+    this.checkOrder();
+    const [probe] = this.#probes;
+    if (probe === undefined) return [name, given];
+    if (this.#kind === "plain") {
+      // As text, an instant with a zone or without milliseconds sorts at the wrong place.
+      const form = isDateText(given) ? storedFormOf(probe, given) : undefined;
+      return [name, isDateText(form) ? form : given];
+    }
+    // The codec may round, as from milliseconds to seconds.
+    const form = probe.encode(isDateText(given) ? new Date(given) : given) ?? probe.encode(given);
+    const shown = form === undefined ? undefined : probe.read(form);
+    if (typeof shown !== typeof given || !isValue(form))
+      throw this.#conversionError("this bound has no such form");
+    const rounding = compareScalars(shown as Value, given);
+    if (rounding === 0) return [name, form];
+    if (name === "lt" || name === "lte") return [rounding < 0 ? "lte" : "lt", form];
+    return [rounding < 0 ? "gt" : "gte", form];
+  }
+
+  /** The value of a group, as a read shows it. */
+  shownFor(stored: Scalar): Scalar {
+    const shown = this.#kind === "plain" ? stored : this.#probes[0]?.read(stored);
+    return isValue(shown) ? shown : stored;
+  }
+
+  checkNull(): void {
+    if (this.#fallback !== undefined) throw this.#fallbackError();
+  }
+
+  checkOrder(): void {
+    this.checkNull();
+    if (this.#kind === "unordered") throw this.#conversionError("that form may have another order");
+  }
+
+  /** For a sum, a part of a text, and a comparison that ignores case. */
+  checkPlain(): void {
+    this.checkNull();
+    if (this.#kind !== "plain") throw this.#conversionError("this use would give a wrong result");
+  }
+
+  #conversionError(reason: string): KvError {
+    return formError(this.#field, `is stored in another form than it is read, and ${reason}`);
+  }
+
+  #fallbackError(): KvError {
+    return formError(this.#field, "reads some stored values as a fallback, which no node can see");
+  }
+}
+
+function withInnerParts(schema: StandardSchema): SchemaParts[] {
+  const parts = partsOfSchema(schema);
+  return [parts, ...(parts.options ?? []).flatMap(withInnerParts)];
+}
+
+const isValue = (json: unknown): json is Value =>
+  typeof json === "string" || typeof json === "boolean" || typeof json === "number";
+
+/** They differ in sign, length, letter case, day, month and year, so that a text form of a number or a date loses their order. */
+const trialValues: readonly Value[] = [
+  ...[-1_000, -20, -3, ...Array(13).keys(), 25, 100, 1_000, 86_400, 1_800_000_000],
+  ...[false, true, "A", "Ab", "B", "a", "ab", "b", "ba", "z", "1", "2", "10"],
+  ...["ada@example.org", "https://example.org/", "00000000-0000-4000-8000-000000000000"],
+  ...["1999-12-31", "2001-02-20", "2027-01-30", "2027-02-01", "2027-10-09", "2030-04-02"].map(
+    (day) => `${day}T00:00:00.000Z`,
+  ),
+];
+
+function kindOf(probe: Probe): "plain" | "ordered" | "unordered" {
+  const written = trialValues.map((value) => storedFormOf(probe, value));
+  const pairs = [probe.sampled, ...trialValues, ...written].filter(isValue).flatMap((stored) => {
+    const shown = probe.read(stored);
+    if (!isValue(shown)) return [];
+    const form = storedFormOf(probe, shown);
+    return [{ shown, stored: isValue(form) ? form : stored, isWritable: form !== undefined }];
+  });
+  // A codec of the program may store a field that it hides.
+  if (pairs.length === 0) return probe.sampled === undefined ? "unordered" : "plain";
+  if (pairs.every(({ shown, stored }) => isSpellingOf(shown, stored))) return "plain";
+  pairs.sort((one, other) => compareScalars(one.shown, other.shown));
+  const keepsOrder = pairs.every((pair, at) => {
+    const last = pairs[at - 1];
+    if (last === undefined || last.shown === pair.shown) return true;
+    return (
+      typeof last.stored === typeof pair.stored && compareScalars(last.stored, pair.stored) < 0
+    );
+  });
+  const writable = new Set(pairs.filter((pair) => pair.isWritable).map((pair) => pair.shown));
+  return keepsOrder && writable.size > 1 ? "ordered" : "unordered";
+}
+
+const disagree = ([first, ...others]: readonly Probe[]): boolean =>
+  others.some((other) => trialValues.some((value) => other.read(value) !== first?.read(value)));
