@@ -68,6 +68,12 @@ export interface NodeFigures {
 const roles = ["leader", "follower", "candidate", "learner"] as const;
 
 const responseMetrics = (responses: ResponseBudget): Metric[] => [
+  gauge("kv_query_scans", "Long scans of queries that are running.", responses.scans.runningCount),
+  counter(
+    "kv_query_scanned_keys_total",
+    "Keys that queries have read.",
+    responses.scans.scannedTotal,
+  ),
   gauge("kv_response_bytes", "Memory of responses that are not sent yet.", responses.bytes),
   gauge(
     "kv_response_waiters",

@@ -17,11 +17,13 @@ export class TimeShare {
   readonly clock: ShareClock;
   readonly #share: number;
   readonly #onSpend: ((ms: number) => void) | undefined;
+  readonly #creditMs: number;
   readonly #waiting: (() => void)[] = [];
   #pausedUntilMs = -Infinity;
 
-  /** `share` is above 0 and at most 1. `onSpend` gets the time of each slice. */
-  constructor(clock: ShareClock, share: number, onSpend?: (ms: number) => void) {
+  /** `share` is above 0 and at most 1. `onSpend` gets the time of each slice. Up to `creditMs` of a quiet time count as a pause. */
+  constructor(clock: ShareClock, share: number, onSpend?: (ms: number) => void, creditMs = 0) {
+    this.#creditMs = creditMs;
     this.clock = clock;
     this.#share = share;
     this.#onSpend = onSpend;
@@ -40,7 +42,10 @@ export class TimeShare {
   spend(ms: number): void {
     if (ms <= 0) return;
     const spentMs = Math.min(ms, spentMsMax);
-    const startMs = Math.max(this.#pausedUntilMs, this.clock.monotonicMs() - spentMs);
+    const startMs = Math.max(
+      this.#pausedUntilMs,
+      this.clock.monotonicMs() - spentMs - this.#creditMs,
+    );
     this.#pausedUntilMs = startMs + spentMs / this.#share;
     this.#onSpend?.(spentMs);
   }

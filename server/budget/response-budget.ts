@@ -32,6 +32,7 @@
 import { TimeShare } from "../base/time-share.ts";
 import { noResponseRoomText } from "../store/failure-reason.ts";
 import { failureReason, type Failure } from "../store/failure.ts";
+import { ScanBudget } from "./scan-budget.ts";
 import { SliceBudget } from "./slice-budget.ts";
 
 /** `server/limits.ts` explains them. */
@@ -123,6 +124,7 @@ export class ResponseBudget {
   readonly scanTime: TimeShare;
   /** The time for scans that no request waits for. */
   readonly backgroundTime: TimeShare;
+  readonly scans: ScanBudget;
   /** The number of listings that keep rows between their steps. */
   keepingCount = 0;
   /** Requests that got `noResponseRoom`. */
@@ -163,6 +165,8 @@ export class ResponseBudget {
     const spend = (ms: number): void => this.slices.spend(ms, clock.monotonicMs());
     this.scanTime = new TimeShare(clock, 1 / 2, spend);
     this.backgroundTime = new TimeShare(clock, 1 / 10, spend);
+    const bytesMax = limits.responseBytesMax * reservedShare;
+    this.scans = new ScanBudget({ clock, bytesMax, collect: () => this.collect(), onSpend: spend });
   }
 
   /** The bytes of all responses that are held or collected. */

@@ -66,7 +66,7 @@ const requests = {
     "put delete atomic transact transactEach deleteRange get getMany queryEach list count history watch refresh " +
     "status members changeMembers transferLeadership trace compact",
   series: "add read names remove levels lengthen",
-  indexes: "create drop status list rows count",
+  indexes: "create drop status list rows count query",
 };
 
 function throwError(error: unknown): never {

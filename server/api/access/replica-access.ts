@@ -19,6 +19,10 @@ import type { Failure, Result } from "../../store/failure.ts";
 import type { OnceOptions, QueryAnswer, ReadOptions } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";
 import type { WatchAnswer } from "../../store/watching.ts";
+import type { Index } from "../../raft/entry.ts";
+import type { Moment } from "../../state/commands/dates.ts";
+import type { Row } from "../../state/commands/row.ts";
+import type { KeyFollower } from "../../state/port/changes.ts";
 import type { Memos } from "../../state/rows/memos.ts";
 
 /** The replica on which an operation runs. An operation uses it only for hidden rows, after its port has allowed the request. */
@@ -72,6 +76,8 @@ export interface ReplicaAccess extends Pick<Store, "list" | "count"> {
     queries: readonly Query[],
     read: (look: (query: Query) => Result<{ readonly answer: QueryResult }>) => T,
   ) => Promise<T | Failure>;
+  /** Reports each later change of a key to `follower`, while its entry is applied. */
+  readonly follow: (follower: KeyFollower) => Result<Following>;
   /** Reports changes of these keys, even hidden ones. */
   readonly watchKeys: (keys: readonly string[], signal: AbortSignal) => Promise<WatchAnswer>;
 
@@ -81,6 +87,20 @@ export interface ReplicaAccess extends Pick<Store, "list" | "count"> {
   readonly refresh: () => Promise<Failure | null>;
   /** Like `refresh`, but fails on a standby. */
   readonly becomeNewest: () => Promise<Failure | null>;
+}
+
+/** The instant at which a follower has begun. */
+export interface Following {
+  readonly revision: Index;
+  /** The time of day is an estimate if it is unknown. */
+  readonly now: Moment;
+  /** False if no row is overdue at `now`, even if dates are held. */
+  readonly mayHaveOverdue: boolean;
+  /** Gives the row its `ttlMs` at `now`. */
+  readonly withTimeLeft: (row: Row) => Row;
+  /** False after a repair has replaced the replica. The follower does not hear of that. */
+  readonly isCurrent: () => boolean;
+  readonly end: () => void;
 }
 
 /** Follows the transactions that this node sends to the log, before they are committed. */

@@ -37,9 +37,9 @@ export interface Requester {
   readonly receivedMs?: number;
 }
 
-/** Requests that are a POST only because what they read is in the body: batches of reads and of queries, and reads of Deno KV. */
+/** Requests that are a POST only because what they read is in the body: a query, batches of reads and of queries, and reads of Deno KV. */
 const readPaths =
-  /^(?:\/v1\/batch\/(?:read|queries)|(?:\/deno\/[^/]+)?\/v2\/(?:snapshot_read|watch))$/;
+  /^(?:\/v1\/(?:batch\/(?:read|queries)|query)|(?:\/deno\/[^/]+)?\/v2\/(?:snapshot_read|watch))$/;
 
 /** Whether a request can change something. If it cannot, a node may relay it again after a broken relay. */
 export function isWrite(method: string, target: string): boolean {

@@ -58,6 +58,8 @@ export async function onEachShard(
 
 /** The differences between the request of the client and a read of one shard. */
 export interface ShardRead {
+  /** Default: `GET`. A `POST` has the body of the client. */
+  readonly method?: "POST";
   readonly path?: string;
   /** Replaces parameters of the client. Undefined values change nothing, and null removes the parameter. */
   readonly query?: Readonly<Record<string, string | number | boolean | null | undefined>>;
@@ -66,7 +68,7 @@ export interface ShardRead {
 }
 
 export function readOfShard(shard: number, call: Arrived, read: ShardRead): Arrived {
-  const { path = pathOf(call.target), query = {} } = read;
+  const { method = "GET", path = pathOf(call.target), query = {} } = read;
   const parameters = new URLSearchParams(queryOf(call.target));
   for (const [name, value] of Object.entries(query)) {
     if (value === null) parameters.delete(name);
@@ -81,7 +83,7 @@ export function readOfShard(shard: number, call: Arrived, read: ShardRead): Arri
   }
   const own = { accept: "application/json", ...read.headers };
   for (const [name, value] of Object.entries(own)) headers.set(name, value);
-  return { ...call, head: { method: "GET", headers }, target: `${path}?${parameters.toString()}` };
+  return { ...call, head: { method, headers }, target: `${path}?${parameters.toString()}` };
 }
 
 /** Returns the failure if a parameter of the read cannot concern all shards. */

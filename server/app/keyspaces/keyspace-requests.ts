@@ -139,9 +139,9 @@ function headersOf(found: FoundKeyspace): Record<string, string> {
 /** `map`: the node answers from its catalog. */
 type Choice = Exclude<ShardChoice, "any"> | "map";
 
-/** A count and a read at a revision may have much work. They end this long after their client has disconnected. */
+/** A count, a query and a read at a revision may have much work. They end this long after their client has disconnected. */
 const longReadGraceMs = 1_000;
-const longReadQuery = /[?&](?:count|revision)(?:[=&]|$)/;
+const longReadQuery = /[?&](?:count|revision)(?:[=&]|$)|\/v1\/query\?/;
 
 /** A client asks this while its request is slow. The request may wait in the replica of this node, so no other replica answers for it. */
 const leaderProbe = "/readyz?leader=true";
@@ -508,7 +508,7 @@ export class KeyspaceRequests {
   }
 
   #signalOfShort({ head, target, requester }: Arrived): AbortSignal {
-    if (head.method !== "GET" || !longReadQuery.test(target)) return neverAborted;
+    if (isWrite(head.method, target) || !longReadQuery.test(target)) return neverAborted;
     const gone = requester.disconnectSignal();
     const later = new AbortController();
     const begin = (): void => void this.#options.clock.after(longReadGraceMs, () => later.abort());

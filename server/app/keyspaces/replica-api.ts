@@ -161,7 +161,7 @@ export class ReplicaApi {
 }
 
 const isLocalRead = ({ head, target }: Arrived): boolean =>
-  head.method === "GET" && /[?&]level=local(?:&|$)/.test(target);
+  !isWrite(head.method, target) && /[?&]level=local(?:&|$)/.test(target);
 
 /**
  * A node that is disconnected may have been removed, and its shard restored elsewhere (`last-removal.ts`). So it neither begins a

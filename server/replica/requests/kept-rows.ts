@@ -19,7 +19,7 @@ import {
   type RowChange,
   type RowReader,
 } from "../../state/rows/rows.ts";
-import type { KeyFollower } from "../watch/watches.ts";
+import type { KeyFollower } from "../../state/port/changes.ts";
 
 /** After more changed keys, or more bytes of their values, all rows are dropped. */
 const changedMax = 4_000;

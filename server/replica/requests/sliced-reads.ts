@@ -25,7 +25,7 @@ import type { Query } from "../../state/commands/command.ts";
 import type { Prefetcher } from "../../state/port/prefetch.ts";
 import type { Failure } from "../../store/failure.ts";
 import type { ReadMeter, ResponseBudget, RoomWait } from "../../budget/response-budget.ts";
-import type { KeyFollower } from "../watch/watches.ts";
+import type { KeyFollower } from "../../state/port/changes.ts";
 import { KeptRows } from "./kept-rows.ts";
 import { needsOf, ReadSlice, sliceMs, SliceOver, type SliceRules } from "./read-slice.ts";
 import { viewOf } from "../../state/declared/view.ts";

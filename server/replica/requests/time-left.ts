@@ -77,7 +77,7 @@ function resultAt(result: TransactionOperationResult, now: Moment): TransactionO
     : result;
 }
 
-function rowAt(row: Row, now: Moment): Row {
+export function rowAt(row: Row, now: Moment): Row {
   if (!expires(row)) return row;
   const leftMs = Math.max(1, -msSince(row.expiresMs, now));
   return { ...row, ttlMs: isDate(row.expiresMs) ? leftMs : Math.min(leftMs, row.ttlMs ?? leftMs) };

@@ -46,6 +46,16 @@ export interface ChangeSink {
   replaced(index: Index): void;
 }
 
+/** A read that has kept rows, and must know which of them are outdated. */
+export interface KeyFollower {
+  /** The key has another value or deadline now. `row` is null if it is deleted. `change` is missing for a new deadline. */
+  changed(key: string, row: Row | null, change?: RowChanged): void;
+  /** See `ChangeSink`. */
+  wantsRowBefore?(key: string, revisions: RowRevisions): boolean;
+  /** Any key may have changed. */
+  replaced(): void;
+}
+
 /** Rows that report their changes to a sink. */
 export class WatchedRows implements Rows {
   readonly #rows: MachineRows;

@@ -119,6 +119,7 @@ test("each operation takes the query parameters that it names, and no others", a
 
 const requiredQueries = new Map([
   ["/v1/indexes/rows", "prefix=a&fields=a&"],
+  ["/v1/query", "prefix=a&"],
   ["/v1/history", "key=a&"],
   ["/v1/jobs/{queue}/list", "state=due&"],
   ["/v1/streams/appends", "name=a&"],

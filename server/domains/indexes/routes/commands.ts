@@ -39,6 +39,7 @@ import {
   queryProblem,
 } from "./fields.ts";
 import { blockedAdvice, definitionText, progressText, stateText } from "../store/index-text.ts";
+import { queryDeclarations } from "./find-command.ts";
 import { createIndex, deleteIndex, findRows, listIndexes } from "./operations.ts";
 import { fieldTextLengthMax, type FieldValue } from "../state/field-index.ts";
 
@@ -315,4 +316,5 @@ export const indexDeclarations: readonly Declaration[] = [
   listCommand,
   deleteCommand,
   findCommand,
+  ...queryDeclarations,
 ];

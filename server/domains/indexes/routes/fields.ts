@@ -1,6 +1,7 @@
 /** The parameters that name an index and select its entries, and their checks. */
 
 import * as v from "valibot";
+import { isJsonObject } from "../../../../client/wire/query.ts";
 import { parseJson } from "../../../../client/wire/users-json.ts";
 import type { CommandProblem } from "../../../api/operations/command.ts";
 import { booleanField } from "../../../api/operations/common-fields.ts";
@@ -120,6 +121,20 @@ export const queryFields = {
   ),
   start: optionalField(boundField, "The smallest value of the next field, as JSON."),
   end: optionalField(boundField, "The next field is less than this JSON value."),
+  defaults: optionalField(
+    jsonParameter((text) => {
+      const json = jsonInText(text);
+      return isJsonObject(json) ? json : null;
+    }, "a JSON object"),
+    "The values of missing fields, as in a query.",
+  ),
+  unknown_defaults: optionalField(
+    jsonParameter((text) => {
+      const json = jsonInText(text);
+      return v.is(v.array(v.string()), json) ? json : null;
+    }, "a JSON array of fields"),
+    "As `unknownDefaults` in a query.",
+  ),
 };
 
 /** An index has numbers as doubles, so up to 2,048 ids of 64 bits would match this value. */

@@ -156,7 +156,9 @@ const isObject = (value: unknown): value is JsonObject =>
 
 /** The JSON object in a value, or the state in `["kv:version", N, state]`. Null for all other values. */
 export function objectIn(value: Uint8Array): JsonObject | null {
-  const shallow = withoutLevelsBelow(value, parsedDepthMax);
+  // Each level of valid JSON takes two bytes.
+  const isShort = value.length <= 2 * parsedDepthMax;
+  const shallow = isShort ? value : withoutLevelsBelow(value, parsedDepthMax);
   if (shallow === null) return null;
   let json: unknown;
   try {

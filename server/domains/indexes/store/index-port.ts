@@ -1,6 +1,9 @@
 /** The port of the indexes of values (`server/domains/indexes/state/indexed-values.ts`). */
 
 import * as v from "valibot";
+import type { Defaults } from "../../../../client/wire/query.ts";
+import type { PrefixQuery } from "../queries/plan.ts";
+import type { Found } from "../queries/replica-queries.ts";
 import type { Index } from "../../../raft/entry.ts";
 import type { FieldIndexDefinition } from "../state/field-index.ts";
 import type { FieldSelection } from "../state/index-view.ts";
@@ -52,7 +55,11 @@ export const indexStatusSchema = namedObject("IndexStatus", {
 
 export type IndexStatus = ValueOf<typeof indexStatusSchema>;
 
-export type IndexQuery = FieldIndexDefinition & FieldSelection;
+export interface IndexQuery extends FieldIndexDefinition, FieldSelection {
+  /** With one of these two, the listing shows missing fields as a query does (`defaulted-listing.ts`). */
+  readonly defaults?: Defaults["defaults"];
+  readonly unknown_defaults?: Defaults["unknownDefaults"];
+}
 
 /** The query selects the rows, and an index has no history. */
 type ForIndex<Options> = Omit<Options, keyof RowSelection | "delimiter" | "revision">;
@@ -88,4 +95,6 @@ export interface IndexPort {
     Result<Extract<ListAnswer, { readonly ok: true }> & { readonly places: readonly string[] }>
   >;
   count(query: IndexQuery, options: IndexCountOptions): Promise<CountAnswer>;
+  /** Chooses an index itself, or scans the keys. */
+  query(query: PrefixQuery, options: ReadOptions): Promise<Result<ReadMeta & Found>>;
 }

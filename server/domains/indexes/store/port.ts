@@ -56,6 +56,7 @@ export const port: PortDeclaration<"indexes"> = {
       listsValues: (_, { keysOnly }) => keysOnly !== true,
     },
     count: { effect: "read", needs: onIndex, onShard: readOnShard },
+    query: { effect: "read", needs: onIndex, onShard: readOnShard, listsValues: () => true },
   },
   forCaller: (indexes, { token }) => ({
     async list(prefix, options) {

@@ -8,7 +8,7 @@
 
 import { assert } from "../../../base/assert.ts";
 import type { Index } from "../../../raft/entry.ts";
-import type { CommandResult, Query } from "../../../state/commands/command.ts";
+import type { CommandResult } from "../../../state/commands/command.ts";
 import {
   definitionOf,
   fieldIndexesMax,
@@ -48,23 +48,21 @@ import type {
   IndexRowsOptions,
   IndexStatus,
 } from "./index-port.ts";
-import type {
-  OnceOptions,
-  QueryAnswer,
-  ReadMeta,
-  ReadOptions,
-  RowSelection,
-} from "../../../store/options.ts";
+import type { OnceOptions, ReadMeta, ReadOptions, RowSelection } from "../../../store/options.ts";
 import type { Store } from "../../../store/store.ts";
+import { placeIn } from "../queries/cursor.ts";
+import { countWithDefaults, hasOwnDefaults, rowsWithDefaults } from "./defaulted-listing.ts";
+import type { PrefixQuery } from "../queries/plan.ts";
+import { findMatches } from "../queries/replica-queries.ts";
+import type { ScanAccess } from "../queries/scan.ts";
 import { blockedAdvice, definitionText, limitTexts, progressText } from "./index-text.ts";
 import { foreignPlace, placePrefixOf, placesIn } from "./places.ts";
 
-export interface ReplicaIndexesOptions extends Pick<Store, "list" | "count"> {
+export interface ReplicaIndexesOptions extends Pick<Store, "list" | "count">, ScanAccess {
   readonly write: (
     command: FieldIndexCommand,
     options: OnceOptions,
   ) => Promise<Result<{ readonly result: CommandResult }>>;
-  readonly read: (query: Query, options: ReadOptions) => Promise<QueryAnswer>;
   /** The lack of space that pauses builds. */
   readonly shortage: () => IndexStatus["paused"];
   /** Whether the leader resumes a blocked build when one of its keys is removed. */
@@ -189,7 +187,15 @@ export class ReplicaIndexes implements IndexPort {
   async rows(query: IndexQuery, { after = null, ...options }: IndexRowsOptions) {
     const placePrefix = placePrefixOf(query, options.reverse === true ? "descending" : "ascending");
     if (after?.startsWith(placePrefix) === false) return foreignPlace;
-    return this.#whileReady(query, options, async (id, entries) => {
+    if (hasOwnDefaults(query)) {
+      return this.#whileReady(query, options, (index, { minRevision = 0 }) =>
+        rowsWithDefaults({ access: this.#options, index, minRevision }, query, placePrefix, {
+          ...options,
+          after,
+        }),
+      );
+    }
+    return this.#whileReady(query, options, async ({ id }, entries) => {
       const { placeOf, entryAt } = placesIn(id, query, placePrefix);
       const page = await this.#options.list({
         ...options,
@@ -210,17 +216,46 @@ export class ReplicaIndexes implements IndexPort {
     const placePrefix = placePrefixOf(query, "count");
     const { from = placePrefix } = options;
     if (!from.startsWith(placePrefix)) return foreignPlace;
-    return this.#whileReady(query, options, async (id, entries) => {
+    if (hasOwnDefaults(query)) {
+      // A count with defaults has one part.
+      if (from !== placePrefix) return foreignPlace;
+      return this.#whileReady(query, options, (index, { minRevision = 0 }) =>
+        countWithDefaults({ access: this.#options, index, minRevision }, query, options),
+      );
+    }
+    return this.#whileReady(query, options, async ({ id }, entries) => {
       const { placeOf, entryAt } = placesIn(id, query, placePrefix);
       const part = await this.#options.count({ ...options, ...entries, from: entryAt(from) });
       return part.ok && part.next !== undefined ? { ...part, next: placeOf(part.next) } : part;
     });
   }
 
+  async query(query: PrefixQuery, options: ReadOptions) {
+    const after = query.cursor === undefined ? null : placeIn(query.cursor, query);
+    const first = await this.#definitions(options);
+    if (!first.ok) return first;
+    // Each round but the last has lost its index to a drop.
+    for (let seen = first; ;) {
+      // A flat index lacks some keys of its prefix.
+      const indexes = seen.indexes.filter(
+        ({ prefix, isReady, flat }) => prefix === query.prefix && isReady && !flat,
+      );
+      const scope = { indexes, after, minRevision: seen.revision, signal: options.signal };
+      const found = await findMatches(this.#options, query, scope);
+      if (!found.ok) return found;
+      const { index, lastRevision } = found;
+      if (index === null || lastRevision === seen.revision) return { ...found, ...first.meta };
+      const later = await this.#definitions({ level: "local", minRevision: lastRevision });
+      if (!later.ok) return later;
+      if (later.indexes.some(({ id }) => id === index.id)) return { ...found, ...first.meta };
+      seen = later;
+    }
+  }
+
   async #whileReady<Found extends ReadMeta & Seen & { readonly ok: true }>(
     query: IndexQuery,
     options: ReadOptions,
-    read: (id: number, entries: RowSelection & ReadOptions) => Promise<Found | Failure>,
+    read: (index: FieldIndex, entries: RowSelection & ReadOptions) => Promise<Found | Failure>,
   ): Promise<Found | Failure> {
     const before = await this.#find(query, options);
     if (!before.ok) return before;
@@ -232,7 +267,7 @@ export class ReplicaIndexes implements IndexPort {
     }
     const entries = { prefix: entriesPrefix(id), ...entryRange(id, query) };
     const showsPastDates = options.level !== "local";
-    const answer = await read(id, { ...entries, ...notBefore(before), showsPastDates });
+    const answer = await read(before.found, { ...entries, ...notBefore(before), showsPastDates });
     if (!answer.ok) return answer;
     const after = await this.#find(query, notBefore(answer));
     if (!after.ok) return after;

@@ -122,6 +122,7 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   createIndex: { right: admin, query: `${prefix}&fields=new` },
   deleteIndex: { right: admin, query: `${prefix}&fields=new` },
   indexRows: { right: reads, query: `${prefix}&fields=a` },
+  query: { right: reads, query: prefix, body: { where: { a: 1 } } },
   denoMetadata: { right: null, body: { supportedVersions: [3] } },
   namedDenoMetadata: { right: null, body: { supportedVersions: [3] } },
   denoRead: { right: { read: ["deno/"] } },

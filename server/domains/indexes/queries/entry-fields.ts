@@ -1,0 +1,63 @@
+/** Reads the values of fields back from an entry of an index (`../state/field-encoding.ts`). */
+
+import type { JsonObject, Scalar } from "../../../../client/wire/query.ts";
+import type { Row } from "../../../state/commands/row.ts";
+import type { FieldIndex } from "../state/index-list.ts";
+import { entriesPrefix } from "../state/index-rows.ts";
+import { fitsEntry } from "./required-tests.ts";
+
+const double = new DataView(new ArrayBuffer(8));
+
+function decodeNumber(digits: string): number {
+  const bits = BigInt(`0x${digits}`);
+  double.setBigUint64(0, bits >> 63n === 1n ? bits ^ (1n << 63n) : ~bits);
+  return double.getFloat64(0);
+}
+
+// oxlint-disable-next-line no-control-regex
+const encodedField = /a|b([01])|c([\da-f]{16})|d([^\u0001]*)\u0001/gy;
+
+/** A long text lacks its end. Null if `encoded` is not a series of fields. */
+export function decodeFields(encoded: string): Scalar[] | null {
+  const parts = [...encoded.matchAll(encodedField)];
+  if (parts.reduce((length, [part]) => length + part.length, 0) !== encoded.length) return null;
+  return parts.map(([, flag, digits, text]) => {
+    if (text !== undefined)
+      // oxlint-disable-next-line no-control-regex
+      return text.replace(/\u0002(?:h.*|(\d))/g, (_, low?: string) =>
+        low ? String.fromCharCode(+low) : "",
+      );
+    return digits === undefined ? (flag === undefined ? null : flag === "1") : decodeNumber(digits);
+  });
+}
+
+/** U+FFFD may stand for half of a surrogate pair. */
+const isExact = (value: Scalar): boolean =>
+  typeof value !== "string" || (fitsEntry(value) && !value.includes("\ufffd"));
+
+/** For each entry, an object with the indexed fields. Null if an entry does not tell what a query sees in a field. */
+export function objectsOfEntries(
+  { id, paths }: FieldIndex,
+  entries: readonly Row[],
+  hasDefaults: boolean,
+): JsonObject[] | null {
+  const start = entriesPrefix(id).length;
+  const objects: JsonObject[] = [];
+  let [before, object] = ["", {} as Record<string, unknown>];
+  for (const { key } of entries) {
+    const encoded = key.slice(start, key.lastIndexOf("\0"));
+    if (encoded !== before) {
+      const values = decodeFields(encoded);
+      if (!values?.every(isExact) || (hasDefaults && values.includes(null))) return null;
+      [before, object] = [encoded, Object.create(null) as typeof object];
+      for (const [at, path] of paths.entries()) {
+        let holder = object;
+        for (const name of path.slice(0, -1))
+          holder = (holder[name] ??= Object.create(null)) as typeof object;
+        holder[path.at(-1) as string] = values[at];
+      }
+    }
+    objects.push(object);
+  }
+  return objects;
+}

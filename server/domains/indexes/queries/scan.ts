@@ -1,0 +1,463 @@
+/**
+ * # The scan of a query
+ *
+ * A scan reads the runs of a plan (`plan.ts`) as ordinary listings of a few hundred rows, the *slices*. It filters each row, and keeps
+ * only the page or the totals (`results.ts`). Writes go on between the slices, and the result still shows one instant:
+ *
+ *   1. The scan notes the applied revision, and follows all later changes of its prefix.
+ *   2. It skips each listed row that is newer.
+ *   3. A write hands it the replaced row. The scan takes that row, unless it has passed its entry.
+ *
+ * So a scan needs no history, and writes never restart it. Totals read only the entries of an index if those have all fields of the
+ * query. An entry lacks the revision of its key, so such a scan remembers the changed keys for step 2.
+ *
+ * The first slices are ordinary work. Later ones take turns with those of all other scans (`server/budget/scan-budget.ts`).
+ */
+
+import { isProgressOrReceipt, mayBeInQueue } from "../../../../client/wire/queue-data.ts";
+import {
+  fieldReader,
+  matcherOf,
+  orderOf,
+  UnknownDefault,
+  type JsonObject,
+  type Place,
+  type RowOrder,
+  type Scalar,
+} from "../../../../client/wire/query.ts";
+import type { Following, ReplicaAccess } from "../../../api/access/replica-access.ts";
+import { assert } from "../../../base/assert.ts";
+import type { ScanShare } from "../../../budget/scan-budget.ts";
+import type { Index } from "../../../raft/entry.ts";
+import { isOverdue } from "../../../state/commands/dates.ts";
+import { compareKeys, type KeyRange } from "../../../state/commands/key-range.ts";
+import type { Row, RowRevisions } from "../../../state/commands/row.ts";
+import { rangeBehind } from "../../../state/keys/listing.ts";
+import type { KeyFollower, RowChanged } from "../../../state/port/changes.ts";
+import { isHidden } from "../../../state/rows/hidden-rows.ts";
+import {
+  abortedRead,
+  conflict,
+  staleFailure,
+  type Failure,
+  type Result,
+} from "../../../store/failure.ts";
+import { isOwnKeyOfQueue } from "../../jobs/state/job-rows.ts";
+import { objectIn } from "../state/field-encoding.ts";
+import { entriesIn, fieldsOf } from "../state/index-entries.ts";
+import { covers } from "../state/index-list.ts";
+import { entryKey, keyOfEntry } from "../state/index-rows.ts";
+import { objectsOfEntries } from "./entry-fields.ts";
+import type { Plan, PrefixQuery, Run } from "./plan.ts";
+import { hasDefaults } from "./required-tests.ts";
+import { Page, resultBytesMax, tooLarge, Totals } from "./results.ts";
+import { compareStart, conditionOf, emptyRange, nullsOf, rangeToScan } from "./run-range.ts";
+
+export type ScanAccess = Pick<ReplicaAccess, "clock" | "responses" | "read" | "follow">;
+
+export interface ScanOptions {
+  /** The place of the cursor. */
+  readonly after: Place | null;
+  readonly scanMax: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+export interface Scanned {
+  readonly revision: Index;
+  /** The revision of the last slice. */
+  readonly lastRevision: number;
+  readonly scanned: number;
+  readonly rows: readonly { readonly row: Row; readonly place: Place }[];
+  readonly next: Place | null;
+  readonly totals: Totals | null;
+  readonly conditions: readonly object[];
+}
+
+/** The caller replaces it with advice. */
+export const overScanMax = tooLarge("the query has read too many keys");
+
+const [sliceRows, sliceEntries, sliceBytes, sliceGoneMax] = [256, 1_024, 256 << 10, 1_024];
+/** A slice costs as much as this many rows, and a row as much as this many bytes. */
+const [rowsPerSlice, bytesPerRow] = [8, 512];
+/** The work of a scan, in rows, up to which it does not wait for other scans. */
+const shortRows = 512;
+/** The memory of a held row beside its key and value. */
+const rowOverheadBytes = 200;
+
+const tooManyChanges: Failure = {
+  ok: false,
+  code: "overloaded",
+  detail: "too many values have changed during the query; retry, or narrow it with an index",
+  retryAfterSeconds: 1,
+};
+
+export const replacedState = staleFailure(
+  "this node has replaced its data during the query; retry",
+);
+
+const lacksDefault = (key: string, { field }: UnknownDefault): Failure =>
+  conflict(
+    `the value of ${JSON.stringify(key)} lacks the field ${JSON.stringify(field)}, whose default is unknown; write the field into all values, or give it a constant default`,
+    "unknownDefaults",
+  );
+
+interface RunState {
+  readonly run: Run;
+  readonly nulls: string | null;
+  /** The part that the scan has not passed. */
+  left: KeyRange;
+  /** The rows that the run has taken. */
+  count: number;
+}
+
+/** A row whose match depends on an unknown default fails the query only if it stays on the page. */
+interface Match {
+  readonly row: Row;
+  readonly doubt: UnknownDefault | null;
+}
+
+const isEmpty = ({ start, end }: KeyRange): boolean => compareKeys(start, end) >= 0;
+
+const contains = ({ start, end }: KeyRange, key: string): boolean =>
+  compareKeys(key, start) >= 0 && compareKeys(key, end) < 0;
+
+const bytesOf = ({ key, value }: Row): number => key.length + value.byteLength;
+
+export async function scan(
+  access: ScanAccess,
+  query: PrefixQuery,
+  plan: Plan,
+  options: ScanOptions,
+): Promise<Result<Scanned>> {
+  const running = new Scan(access, query, plan, options);
+  const following = access.follow(running);
+  if (!following.ok) return following;
+  const share = access.responses.scans.open();
+  try {
+    return await running.run(following, share);
+  } finally {
+    following.end();
+    share[Symbol.dispose]();
+    access.responses.scans.scannedTotal += running.scanned;
+  }
+}
+
+class Scan implements KeyFollower {
+  scanned = 0;
+  readonly #access: ScanAccess;
+  readonly #query: PrefixQuery;
+  readonly #plan: Plan;
+  readonly #options: ScanOptions;
+  readonly #matches: ReturnType<typeof matcherOf>;
+  readonly #order: RowOrder;
+  readonly #by: ReturnType<typeof fieldReader> | null;
+  readonly #summed: ReturnType<typeof fieldReader> | null;
+  readonly #page: Page<Match>;
+  readonly #totals: Totals | null;
+  readonly #runs: readonly RunState[];
+  readonly #conditions: object[] = [];
+  /** The instant of the result. `run` sets it before any change arrives. */
+  #start!: Following;
+  #lastRevision = 0;
+  #replaced: Row[] = [];
+  /** All keys that have changed since the start, while the scan reads only entries. */
+  #changedKeys: Set<string> | null = null;
+  #changeBytes = 0;
+  #work = 0;
+  #failure: Failure | null = null;
+
+  constructor(access: ScanAccess, query: PrefixQuery, plan: Plan, options: ScanOptions) {
+    this.#access = access;
+    this.#query = query;
+    this.#plan = plan;
+    this.#options = options;
+    this.#matches = matcherOf(query);
+    const order = (this.#order = orderOf(query));
+    const reader = (field?: string) => (field === undefined ? null : fieldReader(field, query));
+    this.#by = reader(query.totals?.by);
+    this.#summed = reader(query.totals?.sum);
+    this.#page = new Page(query, order);
+    this.#totals = query.totals === undefined ? null : new Totals(query);
+    const seek = { query, plan, order, after: options.after };
+    this.#runs = plan.runs.map((run) => ({
+      run,
+      nulls: nullsOf(plan, run),
+      left: rangeToScan(run, seek),
+      count: 0,
+    }));
+  }
+
+  // ------------------------------------------------------------------ called by the state machine
+
+  #concerns(key: string): boolean {
+    return this.#failure === null && key.startsWith(this.#query.prefix) && !isHidden(key);
+  }
+
+  wantsRowBefore(key: string, { revision }: RowRevisions): boolean {
+    if (revision > this.#start.revision || !this.#concerns(key)) return false;
+    const [only, other] = this.#runs;
+    return (
+      this.#plan.index !== null ||
+      other !== undefined ||
+      (only !== undefined && contains(only.left, key))
+    );
+  }
+
+  changed(key: string, _: Row | null, change?: RowChanged): void {
+    if (change === undefined || !this.#concerns(key)) return;
+    if (this.#changedKeys?.has(key) === false) {
+      this.#changedKeys.add(key);
+      this.#changeBytes += key.length + rowOverheadBytes;
+    }
+    const { rowBefore } = change;
+    if (rowBefore !== null && this.wantsRowBefore(key, rowBefore)) {
+      this.#replaced.push(rowBefore);
+      this.#changeBytes += bytesOf(rowBefore) + rowOverheadBytes;
+    }
+    if (this.#changeBytes > resultBytesMax) this.#fail(tooManyChanges);
+  }
+
+  replaced(): void {
+    this.#fail(replacedState);
+  }
+
+  #fail(failure: Failure): void {
+    this.#failure ??= failure;
+    this.#replaced = [];
+  }
+
+  // ------------------------------------------------------------------ slices
+
+  async run(start: Following, share: ScanShare): Promise<Result<Scanned>> {
+    this.#start = start;
+    this.#lastRevision = start.revision;
+    // An entry does not tell whether its key is overdue.
+    if (this.#plan.isCovering && !start.mayHaveOverdue) this.#changedKeys = new Set();
+    for (const state of this.#runs) {
+      const failure = await this.#scanRun(state, share);
+      if (failure !== null) return failure;
+    }
+    const page = this.#page;
+    const doubted = page.items.find(({ item }) => item.doubt !== null)?.item;
+    if (doubted?.doubt) return lacksDefault(doubted.row.key, doubted.doubt);
+    return (
+      page.failure ?? {
+        ok: true,
+        revision: start.revision,
+        lastRevision: this.#lastRevision,
+        scanned: this.scanned,
+        rows: page.items.map(({ item, place }) => ({ row: start.withTimeLeft(item.row), place })),
+        next: page.next,
+        totals: this.#totals,
+        conditions: this.#conditions,
+      }
+    );
+  }
+
+  async #scanRun(state: RunState, share: ScanShare): Promise<Failure | null> {
+    const { run } = state;
+    const { prefix, limit = sliceRows, conditions } = this.#query;
+    const { bound } = this.#page;
+    if (bound !== null && compareStart(this.#order, run.leads, bound) > 0) {
+      state.left = emptyRange;
+      return null;
+    }
+    let last: string | undefined;
+    // One more row tells whether a further page exists.
+    let rowsMax = run.depth > run.leads.length ? limit + Number(conditions !== true) : sliceRows;
+    for (; !isEmpty(state.left); rowsMax *= 4) {
+      const isLong = this.#work > shortRows;
+      // A client that has closed its direction of the connection still gets a short result.
+      const stop = isLong ? await share.nextSlice() : null;
+      if (stop !== null || (isLong && this.#options.signal?.aborted)) return stop ?? abortedRead;
+      const slice = await this.#timed(isLong, () =>
+        this.#slice(state, Math.min(rowsMax, sliceRows)),
+      );
+      if (!slice.ok) return slice;
+      ({ last } = slice);
+      const heldBytes = this.#page.bytes + (this.#totals?.bytes ?? 0) + this.#changeBytes;
+      const failure = this.#failure ?? this.#totals?.failure ?? share.hold(heldBytes);
+      if (failure !== null) return failure;
+      if (this.scanned > this.#options.scanMax && !this.#endsEarly(state, slice.passed))
+        return overScanMax;
+    }
+    if (conditions === true) {
+      const seen = { revision: this.#start.revision, count: state.count, last };
+      this.#conditions.push(conditionOf(prefix, this.#plan, run, seen));
+    }
+    return null;
+  }
+
+  /** If the slice waits, as for the disk, the time is that of other work. Then the slice counts by its rows. */
+  async #timed<T>(isLong: boolean, slice: () => Promise<T>): Promise<T> {
+    if (!isLong) return slice();
+    const { clock, responses } = this.#access;
+    const [startMs, workBefore] = [clock.monotonicMs(), this.#work];
+    let hasWaited = false;
+    clock.soon(() => void (hasWaited = true));
+    const result = await slice();
+    const elapsedMs = clock.monotonicMs() - startMs;
+    responses.scans.spend(
+      Math.min(elapsedMs, hasWaited ? (this.#work - workBefore) / 50 : Infinity),
+    );
+    return result;
+  }
+
+  /** `passed` is the last entry that the slice has read. */
+  #endsEarly(state: RunState, passed: string | null): boolean {
+    const { prefix, mayEndEarly, orderBy = [] } = this.#query;
+    const isByKey = orderBy.length === 0 && state.run.isSorted && this.#runs.length === 1;
+    if (mayEndEarly !== true || !isByKey) return false;
+    if (passed === null || isEmpty(state.left)) return true;
+    this.#page.endAt([keyOfEntry(passed).slice(prefix.length)]);
+    state.left = emptyRange;
+    return true;
+  }
+
+  /** `last` is the key at which the run has ended early. */
+  async #slice(
+    state: RunState,
+    rowsMax: number,
+  ): Promise<Result<{ readonly last?: string; readonly passed: string | null }>> {
+    const { index } = this.#plan;
+    const { reverse } = state.run;
+    const indexOnly = this.#changedKeys !== null;
+    const found = await this.#access.read(
+      {
+        type: "list",
+        range: state.left,
+        after: null,
+        reverse,
+        limit: indexOnly ? sliceEntries : rowsMax,
+        keysOnly: indexOnly,
+        indexOnly,
+        onlyKeys: true,
+        bytesMax: sliceBytes,
+        goneMax: sliceGoneMax,
+        groups: null,
+      },
+      { level: "local" },
+    );
+    if (!found.ok) return found;
+    if (!this.#start.isCurrent()) return replacedState;
+    assert(found.answer.type === "list", "the result is that of a list");
+    const { rows, more, last: passed, rest } = found.answer;
+    this.#lastRevision = found.revision;
+    this.#work += rowsPerSlice + (rest === null ? 0 : sliceRows);
+
+    if (indexOnly && index !== null) {
+      const objects = objectsOfEntries(index, rows, hasDefaults(this.#query));
+      if (objects === null || rows.some(({ key }) => mayBeInQueue(keyOfEntry(key)))) {
+        this.#changedKeys = null;
+        return { ok: true, passed: null };
+      }
+      this.#takeReplaced();
+      for (const [at, { key: entry }] of rows.entries()) {
+        const key = keyOfEntry(entry);
+        if (this.#changedKeys?.has(key) === true) continue;
+        this.scanned++;
+        this.#work += 1 / 4;
+        this.#count(objects[at] as JsonObject, key);
+      }
+    } else {
+      const taken = this.#takeReplaced();
+      for (const listed of rows) {
+        const key = index === null ? listed.key : keyOfEntry(listed.key);
+        this.#work += 1 + listed.value.byteLength / bytesPerRow;
+        if (listed.revision > this.#start.revision || taken?.has(key) === true) continue;
+        if (!this.#take(state, listed.key, key, listed)) continue;
+        state.left = emptyRange;
+        return { ok: true, last: key, passed };
+      }
+    }
+    const isDone = !more || (rest === null && passed === null);
+    state.left = isDone ? emptyRange : (rest ?? rangeBehind(state.left, passed as string, reverse));
+    return { ok: true, passed };
+  }
+
+  /** Takes the replaced rows that the scan has not passed. Returns the keys of all replaced rows. */
+  #takeReplaced(): ReadonlySet<string> | null {
+    if (this.#replaced.length === 0) return null;
+    const { index } = this.#plan;
+    const rows = this.#replaced.splice(0);
+    for (const row of rows) {
+      const { key } = row;
+      this.#changeBytes -= bytesOf(row) + rowOverheadBytes;
+      this.#work += 2 + row.value.byteLength / bytesPerRow;
+      if (index !== null && !covers(index, key)) continue;
+      const entries =
+        index === null
+          ? [key]
+          : entriesIn(fieldsOf(index, objectIn(row.value))).map((each) =>
+              entryKey(index.id, each, key),
+            );
+      for (const entry of entries)
+        for (const state of this.#runs)
+          if (contains(state.left, entry)) this.#take(state, entry, key, row);
+    }
+    return new Set(rows.map(({ key }) => key));
+  }
+
+  // ------------------------------------------------------------------ rows
+
+  /** Returns true if no later row of the run can change the result. `row` may have the key of its entry. */
+  #take(state: RunState, entry: string, key: string, row: Row): boolean {
+    state.count++;
+    this.scanned++;
+    if (state.nulls !== null && entry.startsWith(state.nulls)) return false;
+    const object = this.#isShown(key, row) ? objectIn(row.value) : null;
+    if (object === null) return false;
+    if (this.#totals === null) return this.#place(state.run, object, key, row);
+    this.#count(object, key);
+    return false;
+  }
+
+  #isShown(key: string, { expiresMs, contentType }: Row): boolean {
+    if (isOverdue(expiresMs, this.#start.now) || isOwnKeyOfQueue(key)) return false;
+    return contentType === null || !isProgressOrReceipt({ key, contentType });
+  }
+
+  #count(object: JsonObject, key: string): void {
+    const name = key.slice(this.#query.prefix.length);
+    try {
+      if (!this.#matches(object, name)) return;
+      const part = this.#summed?.(object, name);
+      this.#totals?.add(this.#by?.(object, name) ?? null, 1, typeof part === "number" ? part : 0);
+    } catch (error) {
+      this.#fail(lacksDefault(key, unknownDefaultIn(error)));
+    }
+  }
+
+  #place(run: Run, object: JsonObject, key: string, row: Row): boolean {
+    const name = key.slice(this.#query.prefix.length);
+    const [page, order, { after }] = [this.#page, this.#order, this.#options];
+    let [isMatch, doubt] = [true, null as UnknownDefault | null];
+    try {
+      isMatch = this.#matches(object, name);
+    } catch (error) {
+      doubt = unknownDefaultIn(error);
+    }
+    const mayEnd = run.depth > run.leads.length;
+    if (!isMatch && !(mayEnd && page.bound !== null)) return false;
+    let place: Place;
+    try {
+      place = order.placeOf(object, name);
+    } catch (error) {
+      if (isMatch) this.#fail(lacksDefault(key, unknownDefaultIn(error)));
+      return false;
+    }
+    const isOwn = run.isShared !== true || run.leads.every((lead, at) => lead === place[at]);
+    if (isMatch && isOwn && (after === null || order.compare(place, after) > 0))
+      page.add({ row: row.key === key ? row : { ...row, key }, doubt }, place, bytesOf(row));
+    const { bound } = page;
+    if (!mayEnd || bound === null) return false;
+    const sorted: Scalar[] = [...run.leads, ...place.slice(run.leads.length, run.depth)];
+    const side = compareStart(order, sorted, bound);
+    return side > 0 || (side === 0 && run.isSorted);
+  }
+}
+
+function unknownDefaultIn(error: unknown): UnknownDefault {
+  if (error instanceof UnknownDefault) return error;
+  throw error;
+}
