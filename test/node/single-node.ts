@@ -11,7 +11,6 @@ const heldNames = [
   "kv_http_open_requests",
   "kv_http_body_bytes",
   "kv_query_scans",
-  "kv_query_scanned_keys_total",
   "kv_response_bytes",
   "kv_response_waiters",
   "kv_admission_in_flight",
