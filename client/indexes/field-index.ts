@@ -10,6 +10,7 @@
  *   1. The compiler checks the fields and the values (`field-types.ts`).
  *   2. The call turns its selection into parameters at once (`index-parameters.ts`).
  *      With a schema, an equality may have several spellings (`spellings.ts`), whose pages are merged (`merged-pages.ts`).
+ *      The defaults of its fields join the query (`index-defaults.ts`).
  *   3. It waits for the client's earlier writes under the prefix, and reads pages as a listing of keys does (`keys/listing.ts`).
  *   4. It skips the keys that it has yielded before (`repeated-keys.ts`).
  *   5. A *view* turns each entry into an item: a typed entry, or the state of an object.
@@ -46,8 +47,10 @@ import { asOneWrite } from "../values/call-effect.ts";
 import { entryOfJson, type Entry, type JsonEntry } from "../values/entry.ts";
 import { badArgument, errorWith, KvError } from "../values/error.ts";
 import { pause } from "../values/time.ts";
+import type { Defaults } from "../wire/query.ts";
 import type { FieldValue, IndexSelection } from "./field-types.ts";
 import { firstLiveRow } from "./first-row.ts";
+import { entriesWithDefaults, hasDefaults, readWithDefaults } from "./index-defaults.ts";
 import {
   checkDeletedQuery,
   checkedFlag,
@@ -145,6 +148,8 @@ interface ClientDefinition extends IndexDefinition, UnfitFields {
   readonly check: FieldCheck | undefined;
   /** Undefined if writes store all fields as they are given. */
   readonly speller?: Speller | undefined;
+  /** The defaults that the schema gives these fields. */
+  readonly defaults?: (() => Defaults) | undefined;
 }
 
 /** Null leaves the entry out. */
@@ -175,7 +180,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
    * If a stored key blocks the build, it rejects with `duplicate`, `too_large` or `bad_request`. Correct the key, and call it again as admin.
    *
    * Before it creates an index, it reads all keys. If one stores a field otherwise than it is read, it rejects with `conflict`,
-   * and names the `migrateAll` that repairs the keys. If neither the schema nor a key has a field, it rejects with `bad_request`.
+   * and names the `migrateAll` that repairs the keys. A constant default needs no repair, unless the index is unique or of an array. If neither the schema nor a key has a field, it rejects with `bad_request`.
    */
   async create(options: IndexCreateOptions = {}): Promise<{ readonly created: boolean }> {
     const { wait, signal } = checkOptions("index.create", options);
@@ -347,17 +352,23 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
       itemOf: (entry) => this.#view(entry, {}),
       entries: async (list) => {
         const lists: Entry[][] = [];
+        const order = this.#orderOf(given);
+        const stored = (selection: GivenSelection, limit?: number) =>
+          list(this.#txListing({ ...selection, reverse: given.reverse }), limit);
+        const isStored = !hasDefaults(order.defaults);
         for (const each of await this.#spelled(given))
-          lists.push(await list(this.#txListing(each)));
+          lists.push(
+            await (isStored ? stored(each) : entriesWithDefaults(each, { ...order, list: stored })),
+          );
         const [only = [], other] = lists;
-        if (other === undefined) return only;
-        return mergedEntries(lists, this.#orderOf(given)).slice(0, given.limit);
+        if (other === undefined && isStored) return only;
+        return mergedEntries(lists, order).slice(0, given.limit);
       },
     };
   }
 
   #txListing(given: GivenQuery): TxListing {
-    const source = this.#source(given);
+    const source = this.#storedSource(given);
     const { prefix = "", fields = "", cursor: _, ...asJson } = source.parameters;
     const parts = Object.entries(asJson).map(([name, json]) => [name, json && JSON.parse(json)]);
     const page = this.#pageOptions(given);
@@ -413,7 +424,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     for (const limit of [1, Infinity]) {
       const options = this.#pageOptions({ ...read, limit, reverse: true });
       let isEmpty = true;
-      for await (const { rows } of this.#port.keys.list(options, this.#source({ equals }))) {
+      for await (const { rows } of this.#port.keys.list(options, this.#storedSource({ equals }))) {
         for (const entry of rows.map(entryOfJson)) {
           isEmpty = false;
           yield entry;
@@ -437,7 +448,8 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
   }
 
   #orderOf({ equals = [], reverse = false }: GivenQuery): MergeOrder {
-    return { fields: this.#definition.fields, fixed: (equals as unknown[]).length, reverse };
+    const { fields, defaults } = this.#definition;
+    return { fields, fixed: (equals as unknown[]).length, reverse, defaults: defaults?.() ?? {} };
   }
 
   #pageOptions(query: GivenQuery) {
@@ -452,6 +464,13 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
   }
 
   #source(query: GivenQuery): ListSource {
+    const [source, defaults] = [this.#storedSource(query), this.#definition.defaults?.() ?? {}];
+    if (!hasDefaults(defaults)) return source;
+    return { ...source, read: readWithDefaults(this.#port.read, defaults) };
+  }
+
+  /** Selects by the stored values, in which a missing field is null. */
+  #storedSource(query: GivenQuery): ListSource {
     const selection = { ...definitionParameters(this.#definition), ...fieldParameters(query) };
     const cursor = query.cursor ?? undefined;
     return { path: "/v1/indexes/rows", parameters: { ...selection, cursor } };

@@ -12,9 +12,11 @@ import { attempt } from "../values/attempt.ts";
 import { entryOfJson, type Entry, type JsonEntry } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
 import { compareAsNodes } from "../wire/key-order.ts";
+import type { Defaults } from "../wire/query.ts";
 import { shardHash } from "../wire/shard-key.ts";
 import type { FieldValue } from "./field-types.ts";
-import { indexedAt, indexedJsonIn } from "./stored-fields.ts";
+import { shownAt } from "./index-defaults.ts";
+import { indexedJsonIn } from "./stored-fields.ts";
 
 /** The values by which a row is sorted. The last one is its key. */
 type Place = readonly FieldValue[];
@@ -25,6 +27,7 @@ export interface MergeOrder {
   /** The number of fields that `equals` fixes. */
   readonly fixed: number;
   readonly reverse: boolean;
+  readonly defaults: Defaults;
 }
 
 /** Among equal rows, the given spelling comes first. But an array can have both spellings, and its key must get one place. */
@@ -32,7 +35,7 @@ function placeOf({ key, value }: Entry, part: number, order: MergeOrder): Place 
   const { fields, fixed, reverse } = order;
   const json = fixed < fields.length ? indexedJsonIn(value) : undefined;
   const rank = fields.some((field) => field.includes("[]")) ? 0 : reverse ? -part : part;
-  return [...fields.slice(fixed).map((field) => indexedAt(json, field)), rank, key];
+  return [...fields.slice(fixed).map((field) => shownAt(json, field, order.defaults)), rank, key];
 }
 
 const typeOrder = ["object", "boolean", "number", "string"];

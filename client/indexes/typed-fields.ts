@@ -19,7 +19,9 @@ import { formOf } from "../values/forms.ts";
 import { JsonForm, type Form } from "../values/json-form.ts";
 import { hasFields, isAlike, namesOf, partOf, type Path } from "../values/parts.ts";
 import { lostPlaceOf } from "../values/respelling.ts";
+import type { Defaults } from "../wire/query.ts";
 import { parseExactJson, stringifyJson } from "../wire/users-json.ts";
+import { defaultsAt, shownAt } from "./index-defaults.ts";
 import type { IndexDefinition } from "./index-parameters.ts";
 import { fieldAt, indexedAt, indexedJsonIn, type FieldCheck } from "./stored-fields.ts";
 
@@ -48,18 +50,28 @@ export class TypedFields<T> {
   }
 
   /** Undefined for `json()` without a schema, which reads all fields as they are stored. */
-  get check(): FieldCheck | undefined {
+  checkWith(defaults: () => Defaults): FieldCheck | undefined {
     const made = jsonArgumentsOf(this.#codec);
     if (made !== undefined && made.schema === undefined) return undefined;
     return (entry) => {
       const comparison = this.#compare(entry);
-      const field = comparison?.missed[0];
+      const field = comparison?.missed.find(
+        (each) => !this.#isDefault(each, { ...comparison, stored: entry.value }, defaults()),
+      );
       if (comparison === null || field === undefined) return null;
       const repaired = this.#repair(entry, comparison);
       if (typeof repaired === "string") return { field: repaired, remedy: noRepair };
       const remedy = `when all processes have the new code, call ${this.callAfter()} on the store`;
       return { field, remedy };
     };
+  }
+
+  /** Whether queries find the field by its default. The nodes cannot keep a default unique, and a missing array has no entries. */
+  #isDefault(field: string, forms: Record<"stored" | "shown", Uint8Array>, given: Defaults) {
+    if (this.#definition.unique === true || field.includes("[]")) return false;
+    if (defaultsAt(field, given).includes(undefined)) return false;
+    const shown = indexedAt(indexedJsonIn(forms.shown), field);
+    return shown !== null && shownAt(indexedJsonIn(forms.stored), field, given) === shown;
   }
 
   /** The text of the call that repairs these fields. */

@@ -74,7 +74,9 @@ export interface StreamInTx<Message> {
 export interface TxSource<Item> extends TxListing {
   readonly txn: OfClient;
   /** Replaces the one list of this source. A query of an index may need several. */
-  readonly entries?: (list: (listing: TxListing) => Promise<Entry[]>) => Promise<Entry[]>;
+  readonly entries?: (
+    list: (listing: TxListing, limit?: number) => Promise<Entry[]>,
+  ) => Promise<Entry[]>;
   /** Null leaves the entry out. */
   readonly itemOf: (entry: Entry) => Item | Promise<Item | null>;
 }
@@ -145,7 +147,7 @@ export class Tx {
       if (this.#run.writes.some((operation) => changesUnder(operation, listing.prefix)))
         throw wrongUse("`list` cannot show the writes of its transaction; list before you write");
       const items: Item[] = [];
-      const list = (each: TxListing) => this.#run.reads.list(each, limit);
+      const list = (each: TxListing, max = limit) => this.#run.reads.list(each, max);
       for (const entry of await (listing.entries?.(list) ?? list(listing))) {
         this.#run.overwrites.noteRead(read, entry.key, []);
         const item = await listing.itemOf(entry);
