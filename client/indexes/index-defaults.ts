@@ -30,7 +30,7 @@ export function readWithDefaults(read: Read, { defaults, unknownDefaults }: Defa
     read({ ...request, path: `${request.path}&${more.slice(1)}` }, options).catch(
       (error: unknown) => {
         const isUnknown =
-          KvError.is(error, "bad_request") && /^(unknown_)?defaults$/.test(error.field ?? "");
+          KvError.is(error, "bad_request") && /no parameter `(unknown_)?defaults`/.test(error.message);
         if (!isUnknown) throw error;
         return read(request, options);
       },

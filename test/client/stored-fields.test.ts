@@ -7,7 +7,7 @@ import { z } from "zod";
 import { json, type Client, type Codec } from "../../client/client.ts";
 import { object } from "../../client/objects/object.ts";
 import { simulate, type Lab } from "../../lab/simulate.ts";
-import { refusal, rejection, relayedClient } from "../lab/relayed-client.ts";
+import { elsewhere, refusal, rejection, relayedClient } from "../lab/relayed-client.ts";
 import { allOf } from "./store.ts";
 
 const User = z.object({ email: z.string().toLowerCase(), role: z.string().default("guest") });
@@ -26,7 +26,8 @@ for (const [field, read] of [
 ] as const) {
   story(`a new index is rejected until an old ${field} is repaired`, async (kv) => {
     await kv.put("user/ada", ada);
-    const index = usersOf(kv).index([field]);
+    // Only a unique index needs its defaults stored.
+    const index = usersOf(kv).index([field], { unique: field === "role" });
     for (const wait of [true, false]) {
       const { code, key, outcome, message } = await rejection(index.create({ wait }));
       assert.equal([code, key, outcome], ["conflict", "user/ada", "not_applied"]);
@@ -49,6 +50,59 @@ for (const [field, read] of [
   });
 }
 
+story("an index finds a constant default, also if old code writes after its build", async (kv) => {
+  const index = usersOf(kv).index(["role"]);
+  await kv.put("user/a", ada);
+  assert.equal(await index.create(), { created: true });
+  await kv.put("user/c", ada);
+  await usersOf(kv).put("b", { email: "b", role: "guest" });
+  await usersOf(kv).put("d", { email: "d", role: "admin" });
+  const query = { equals: ["guest"] } as const;
+  assert.equal(await index.keys().toArray(), ["d", "a", "b", "c"]);
+  assert.is(await index.count(query), 3);
+  const late = ["user/e"];
+  const count = await kv.transact(async (tx) => {
+    const { length } = await tx.list(index, query);
+    for (const key of late.splice(0)) await elsewhere(() => kv.put(key, ada));
+    tx.put(kv.typed(json()), "count", length);
+    return length;
+  });
+  assert.is(count, 4);
+  assert.equal(await index.deleteMatches(query), { deleted: 4, changed: 0 });
+  assert.equal(await index.keys().toArray(), ["d"]);
+});
+
+story("a default that varies is rejected until it is stored", async (kv) => {
+  const store = kv.typed(z.object({ a: z.number().default(Math.random) }), "s/");
+  const index = store.index(["a"]);
+  await index.create();
+  await kv.put("s/old", "{}");
+  for (const call of [
+    () => index.count({ start: 0 }),
+    () => kv.transact((tx) => tx.list(index, { start: 0 })),
+    () => store.findMany({ orderBy: { a: "asc" } }),
+    () => store.index(["a"], { flat: true }).create(),
+  ])
+    assert.is((await rejection(call())).code, "conflict");
+  await store.migrateAll(["a"]);
+  assert.is(await index.count({ start: 0 }), 1);
+});
+
+story("a node of 2.0.0 gets the query of an index without its defaults", async (kv, lab) => {
+  await usersOf(kv).index(["role"]).create();
+  await usersOf(kv).put("a", { email: "a", role: "guest" });
+  const problem = { code: "bad_request", detail: "there is no parameter `defaults` here" };
+  const earlier = relayedClient(lab, async ({ path }, send) =>
+    path.includes("defaults=") ? Response.json(problem, { status: 400 }) : send(),
+  );
+  assert.is(
+    await usersOf(earlier.kv)
+      .index(["role"])
+      .count({ equals: ["guest"] }),
+    1,
+  );
+});
+
 test("the check and the repair reach every page and every shard", () =>
   simulate({ nodes: 1, seeds: 1, keyspace: { shards: 2 } }, async ({ kv }) => {
     const users = usersOf(kv);
@@ -56,8 +110,8 @@ test("the check and the repair reach every page and every shard", () =>
       Array.from({ length: 1_100 }, (_, at) => users.put(`${at}`, { email: "a", role: "b" })),
     );
     for (const id of ["y", "z"]) await kv.put(`user/${id}`, ada);
-    assert.is((await rejection(users.index(["role"], { flat: true }).create())).key, "user/y");
-    assert.equal(await users.migrateAll(["role"], { flat: true }), {
+    assert.is((await rejection(users.index(["email"], { flat: true }).create())).key, "user/y");
+    assert.equal(await users.migrateAll(["email"], { flat: true }), {
       stored: 2,
       unchanged: 1_100,
       undecodable: 0,
@@ -143,11 +197,11 @@ story("a repair stores nested and random defaults, and only of its fields", asyn
 story("with `flat`, keys below other keys are neither checked nor repaired", async (kv) => {
   for (const id of ["a", "a/part", "b"]) await kv.put(`user/${id}`, ada);
   await kv.put("user/count", "7");
-  const index = usersOf(kv).index(["role"], { flat: true });
-  assert.match((await rejection(index.create())).message, 'migrateAll(["role"], { flat: true })');
-  const counts = await usersOf(kv).migrateAll(["role"], { flat: true, after: "a" });
+  const index = usersOf(kv).index(["email"], { flat: true });
+  assert.match((await rejection(index.create())).message, 'migrateAll(["email"], { flat: true })');
+  const counts = await usersOf(kv).migrateAll(["email"], { flat: true, after: "a" });
   assert.equal(counts, { stored: 1, unchanged: 0, undecodable: 1 });
-  await usersOf(kv).migrateAll(["role"], { flat: true });
+  await usersOf(kv).migrateAll(["email"], { flat: true });
   await index.create();
   assert.is((await kv.get("user/a/part"))?.text(), ada);
 });
