@@ -10,10 +10,12 @@
  */
 
 import { isSpellingOf, storedFormOf, type Probe } from "../indexes/spellings.ts";
+import { attempt } from "../values/attempt.ts";
 import { badArgument, type KvError } from "../values/error.ts";
+import { contentOf } from "../values/parts.ts";
 import { isDateText } from "../values/respelling.ts";
 import { partsOfSchema, type SchemaParts } from "../values/schema-parts.ts";
-import type { StandardSchema } from "../values/schema.ts";
+import { checkOf, type StandardSchema } from "../values/schema.ts";
 import { compareScalars, type Scalar } from "../wire/query.ts";
 import type { Value } from "./checked-filter.ts";
 
@@ -52,7 +54,8 @@ export class FieldForm {
     if (others.some((other) => other !== kind) || (kind !== "plain" && disagree(probes)))
       throw formError(field, "is converted differently in the branches of a union");
     this.#kind = kind;
-    const of = parts?.find(({ fallsBack }) => fallsBack)?.fallsBack;
+    const declared = parts?.find(({ fallsBack }) => fallsBack)?.fallsBack;
+    const of = declared ?? (kinds.length > 0 && fillsNull(schemas, probes) ? "null" : undefined);
     this.#fallback = of && { of, value: probes[0]?.read(of === "null" ? null : { "": [] }) };
   }
 
@@ -126,6 +129,14 @@ export class FieldForm {
 function withInnerParts(schema: StandardSchema): SchemaParts[] {
   const parts = partsOfSchema(schema);
   return [parts, ...(parts.options ?? []).flatMap(withInnerParts)];
+}
+
+/** Whether a function reads null as it reads a missing field, and shows a value. A coercion of null to 0 does not count. */
+function fillsNull(schemas: FieldSource["schemas"], [probe]: readonly Probe[]): boolean {
+  const [schema] = schemas ?? [];
+  if (schema === undefined) return isValue(probe?.write(null));
+  const shown = probe?.read(null);
+  return isValue(shown) && shown === attempt(() => contentOf(checkOf(schema)(undefined)))?.value;
 }
 
 const isValue = (json: unknown): json is Value =>

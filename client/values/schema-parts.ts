@@ -228,13 +228,16 @@ export function schemasAt(
 ): StandardSchema[] | null {
   const [name, ...rest] = path;
   if (name === undefined) return [schema];
-  const { fields, isOpen, element, isScalar, options, rewrites } = partsOfSchema(schema);
+  const parts = partsOfSchema(schema);
+  const { fields, isOpen, element, isScalar, options, rewrites, addsNoFields } = parts;
   if (rewrites === true) return null;
   if (options !== undefined) {
     const found = options.map((each) => schemasAt(each, path));
     return found.includes(null) ? null : (found.flat() as StandardSchema[]);
   }
   if (name === "[]") return element === undefined ? null : schemasAt(element, rest);
+  // A schema such as `unknown` decides all its parts itself.
+  if (addsNoFields === true) return schemasAt(parts.otherField?.(name) ?? schema, rest);
   if (fields === undefined) return isScalar === true || element !== undefined ? [] : null;
   if (Object.hasOwn(fields, name)) return schemasAt(fields[name] as StandardSchema, rest);
   return isOpen === true ? null : [];

@@ -226,6 +226,19 @@ test("the default of a parent, of a record's value and of an element counts as a
   assert.is(await keys({ "l[].t": op.has("x") }), "inner");
 });
 
+test("a field of a record, or of an unknown part, takes one request and may be missing", async () => {
+  for (const schema of [
+    z.object({ r: z.record(z.string(), z.string()), u: z.unknown() }),
+    z3.object({ r: z3.record(z3.string()), u: z3.any() }),
+    v.object({ r: v.record(v.string(), v.string()), u: v.unknown() }),
+  ]) {
+    const stored = { bare: { r: {}, u: {} }, whole: { r: { a: "x" }, u: { a: { b: 1 } } } };
+    const { keys, asked } = storeOf(schema, stored);
+    assert.is(await keys({ "r.a": "x", "u.a.b": op.gt(0) }), "whole");
+    assert.is(asked.length, 1);
+  }
+});
+
 const withA = (a: z.ZodType) => z.object({ a });
 const One = withA(z.number().default(1));
 const unknowable = {
@@ -257,8 +270,9 @@ test("a fallback is found or rejected", async () => {
     for (const a of ["open", op.lt("p"), op.isNull()])
       assert.is(await codeOf(keys({ a })), "bad_request");
   }
-  const nullish = v.object({ a: v.nullish(v.string(), "open") });
-  assert.is(await storeOf(nullish, { ...stored, bare: {} }).keys({ a: "open" }), "bare,other");
+  const filled = z.string().nullish().transform((it) => it ?? "open");
+  for (const schema of [v.object({ a: v.nullish(v.string(), "open") }), withA(filled)])
+    assert.is(await storeOf(schema, { ...stored, bare: {} }).keys({ a: "open" }), "bare,other");
 });
 
 // ------------------------------------------------------------------ stored forms
