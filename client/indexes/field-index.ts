@@ -50,7 +50,12 @@ import { pause } from "../values/time.ts";
 import type { Defaults } from "../wire/query.ts";
 import type { FieldValue, IndexSelection } from "./field-types.ts";
 import { firstLiveRow } from "./first-row.ts";
-import { entriesWithDefaults, hasDefaults, readWithDefaults } from "./index-defaults.ts";
+import {
+  checkStoredElements,
+  entriesWithDefaults,
+  hasDefaults,
+  readWithDefaults,
+} from "./index-defaults.ts";
 import {
   checkDeletedQuery,
   checkedFlag,
@@ -356,6 +361,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
         const stored = (selection: GivenSelection, limit?: number) =>
           list(this.#txListing({ ...selection, reverse: given.reverse }), limit);
         const isStored = !hasDefaults(order.defaults);
+        await checkStoredElements(order, () => this.#pages(given, { once: false }));
         for (const each of await this.#spelled(given))
           lists.push(
             await (isStored ? stored(each) : entriesWithDefaults(each, { ...order, list: stored })),

@@ -5,15 +5,16 @@
  * also lists the entries with null that may belong to its result, and filters and sorts them itself.
  */
 
+import type { Page } from "../keys/listing.ts";
 import type { RequestPort } from "../requests/port.ts";
 import { queryText } from "../requests/request-parts.ts";
-import type { Entry } from "../values/entry.ts";
+import { entryOfJson, type Entry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
 import { compareScalars, fieldReader, isJsonObject, UnknownDefault } from "../wire/query.ts";
 import type { Defaults, JsonObject } from "../wire/query.ts";
 import type { FieldValue } from "./field-types.ts";
 import { fieldParameters, type GivenSelection } from "./index-parameters.ts";
-import { indexedAt, indexedJsonIn } from "./stored-fields.ts";
+import { fieldAt, indexedAt, indexedJsonIn } from "./stored-fields.ts";
 
 type Read = RequestPort["read"];
 
@@ -30,7 +31,8 @@ export function readWithDefaults(read: Read, { defaults, unknownDefaults }: Defa
     read({ ...request, path: `${request.path}&${more.slice(1)}` }, options).catch(
       (error: unknown) => {
         const isUnknown =
-          KvError.is(error, "bad_request") && /no parameter `(unknown_)?defaults`/.test(error.message);
+          KvError.is(error, "bad_request") &&
+          /no parameter `(unknown_)?defaults`/.test(error.message);
         if (!isUnknown) throw error;
         return read(request, options);
       },
@@ -63,6 +65,27 @@ export function defaultsAt(field: string, defaults: Defaults): (FieldValue | und
     }
   });
   return [...new Set(values)].filter((value) => value !== null);
+}
+
+/**
+ * A default element has no entry at all, so no condition can cover it. Rejects with `conflict` if `pages`, which the nodes read with
+ * the defaults, have a value that lacks the array or a field of an element.
+ */
+export async function checkStoredElements(
+  { fields, defaults }: Omit<TxIndex, "list">,
+  pages: () => AsyncIterable<Page>,
+): Promise<void> {
+  const paths = [...Object.keys(defaults.defaults ?? {}), ...(defaults.unknownDefaults ?? [])];
+  const field = fields.find((each) => each.includes("[]"));
+  if (field === undefined || !paths.some((path) => field.startsWith(path))) return;
+  const path = field.replace(/\[\]$/, "");
+  for await (const { rows } of pages())
+    for (const { key, value } of rows.map(entryOfJson)) {
+      if (![fieldAt(indexedJsonIn(value), path)].flat().includes(undefined)) continue;
+      const advice = `use tx.findMany, or call migrateAll(${JSON.stringify([field])}) on the store`;
+      const detail = `${key} lacks the default of \`${field}\`, which tx.list cannot find; ${advice}`;
+      throw new KvError("conflict", detail, { field: "fields", key });
+    }
 }
 
 interface TxQuery extends GivenSelection {

@@ -48,7 +48,9 @@ export class FieldDefaults {
     for (const field of fields) {
       for (const level of this.#levelsOf(field)) {
         const value = defaultAt(level);
-        if (value === undefined || (value === opaque && onlyDeclared)) continue;
+        // No query can tell an empty array from a missing array.
+        const isEmpty = value === undefined || (Array.isArray(value) && value.length === 0);
+        if (isEmpty || (value === opaque && onlyDeclared)) continue;
         if (value === opaque || value === varying) unknown.add(level.path);
         else defaults.set(level.path, merged(defaults.get(level.path), value));
       }

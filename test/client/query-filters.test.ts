@@ -270,7 +270,10 @@ test("a fallback is found or rejected", async () => {
     for (const a of ["open", op.lt("p"), op.isNull()])
       assert.is(await codeOf(keys({ a })), "bad_request");
   }
-  const filled = z.string().nullish().transform((it) => it ?? "open");
+  const filled = z
+    .string()
+    .nullish()
+    .transform((it) => it ?? "open");
   for (const schema of [v.object({ a: v.nullish(v.string(), "open") }), withA(filled)])
     assert.is(await storeOf(schema, { ...stored, bare: {} }).keys({ a: "open" }), "bare,other");
 });

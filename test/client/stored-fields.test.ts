@@ -72,6 +72,20 @@ story("an index finds a constant default, also if old code writes after its buil
   assert.equal(await index.keys().toArray(), ["d"]);
 });
 
+story("a listing finds the default of an array, and a transaction rejects it", async (kv) => {
+  const store = kv.typed(z.object({ roles: z.array(z.string()).default(["user"]) }), "s/");
+  const [index, query] = [store.index(["roles[]"]), { equals: ["user"] } as const];
+  const inTx = () => kv.transact((tx) => tx.list(index, query));
+  await index.create();
+  await store.put("new", { roles: ["user"] });
+  assert.is((await inTx()).length, 1);
+  await kv.put("s/old", "{}");
+  assert.equal(await index.keys(query).toArray(), ["new", "old"]);
+  assert.match((await rejection(inTx())).message, 'migrateAll(["roles[]"])');
+  await store.migrateAll(["roles[]"]);
+  assert.is((await inTx()).length, 2);
+});
+
 story("a default that varies is rejected until it is stored", async (kv) => {
   const store = kv.typed(z.object({ a: z.number().default(Math.random) }), "s/");
   const index = store.index(["a"]);

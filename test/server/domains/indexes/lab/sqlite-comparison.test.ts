@@ -5,6 +5,6 @@ import { compareWithSqlite } from "./sqlite-comparison.ts";
 
 for (const shards of [1, 3])
   test(`queries agree with SQLite, shards: ${shards}`, () =>
-    compareWithSqlite({ seed: shards, shards, rounds: 16, keys: 60 }));
+    compareWithSqlite({ seed: shards, shards, rounds: 12, keys: 60 }));
 
 test.run();

@@ -217,7 +217,8 @@ async function compareTotals(scene: Scene): Promise<void> {
 async function compareIndex(scene: Scene): Promise<void> {
   const { kv, tasks, random, shards } = scene;
   const names = random.pick(indexes.slice(0, -1)) as readonly Field[];
-  const draw = (field: Field) => JSON.parse(JSON.stringify(valueOf(random, field))) as Exclude<Value, Date>;
+  const draw = (field: Field) =>
+    JSON.parse(JSON.stringify(valueOf(random, field))) as Exclude<Value, Date>;
   const equals = names.slice(0, random.below(names.length + 1)).map(draw);
   const tests = equals.map((value, at) => `"${names[at]}" = ${literal(value)}`);
   if (names[0] === "org" && equals.length > 0 && chance(random, 2))
