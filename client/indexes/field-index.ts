@@ -28,6 +28,7 @@ import {
   type Page,
   type RowFilter,
 } from "../keys/listing.ts";
+import { sendQuery } from "../keys/send-query.ts";
 import { plainView } from "../keys/transaction.ts";
 import { listingOfTx, type TxListOptions, type TxSource } from "../keys/tx.ts";
 import type { TxListing } from "../keys/tx-reads.ts";
@@ -218,15 +219,29 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
       this.#definition,
       call,
     );
+    const defaults = await this.#appliedDefaults(call);
     // A schema may hide a field that another program stores.
     let unknown = this.#definition.undeclared ?? [];
     const mismatch = await firstMismatch(entries, (entry) => {
       unknown = unknown.filter((field) => !hasField(indexedJsonIn(entry.value), field));
-      return check(entry, call);
+      return check(entry, call, defaults);
     });
     const error = mismatch ?? (unknown[0] === undefined ? null : unknownFieldError(unknown[0]));
     // Another process may have created the index meanwhile.
     if (error !== null && !(await exists())) throw error;
+  }
+
+  /** A node of 2.0.0 has no queries, and applies no default. */
+  async #appliedDefaults(call: CallOptions): Promise<Defaults> {
+    const { prefix, defaults } = this.#definition;
+    const [found, query] = [defaults?.() ?? {}, { limit: 1, scanMax: 1, mayEndEarly: true }];
+    try {
+      if (hasDefaults(found)) await sendQuery(this.#port.read, { prefix, query }, call);
+      return found;
+    } catch (error) {
+      if (KvError.is(error, "not_found")) return {};
+      throw error;
+    }
   }
 
   async #untilReady(given: AbortSignal | undefined): Promise<void> {

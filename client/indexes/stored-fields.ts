@@ -10,6 +10,7 @@ import { entryOfJson, type Entry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
 import { contentOf, hasFields, partOf } from "../values/parts.ts";
 import { parseJsonText } from "../wire/json-names.ts";
+import type { Defaults } from "../wire/query.ts";
 import type { FieldValue } from "./field-types.ts";
 import type { IndexDefinition } from "./index-parameters.ts";
 
@@ -23,6 +24,8 @@ export interface Mismatch {
 export type FieldCheck = (
   entry: Entry,
   options: CallOptions,
+  /** The defaults that queries apply. */
+  defaults: Defaults,
 ) => Mismatch | null | Promise<Mismatch | null>;
 
 /** Yields the keys that an index covers. Unlike a listing, it does not collect the groups that `flat` leaves out. */

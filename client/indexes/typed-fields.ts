@@ -50,13 +50,13 @@ export class TypedFields<T> {
   }
 
   /** Undefined for `json()` without a schema, which reads all fields as they are stored. */
-  checkWith(defaults: () => Defaults): FieldCheck | undefined {
+  get check(): FieldCheck | undefined {
     const made = jsonArgumentsOf(this.#codec);
     if (made !== undefined && made.schema === undefined) return undefined;
-    return (entry) => {
+    return (entry, _, defaults) => {
       const comparison = this.#compare(entry);
       const field = comparison?.missed.find(
-        (each) => !this.#isDefault(each, { ...comparison, stored: entry.value }, defaults()),
+        (each) => !this.#isDefault(each, { ...comparison, stored: entry.value }, defaults),
       );
       if (comparison === null || field === undefined) return null;
       const repaired = this.#repair(entry, comparison);

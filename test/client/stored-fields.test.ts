@@ -102,6 +102,14 @@ story("a default that varies is rejected until it is stored", async (kv) => {
   assert.is(await index.count({ start: 0 }), 1);
 });
 
+story("with a node of 2.0.0, a new index needs its defaults stored", async (kv, lab) => {
+  await kv.put("user/ada", ada);
+  const earlier = relayedClient(lab, ({ path }, send) =>
+    path.startsWith("/v1/query") ? refusal(404, "not_found") : send(),
+  );
+  assert.is((await rejection(usersOf(earlier.kv).index(["role"]).create())).code, "conflict");
+});
+
 story("a node of 2.0.0 gets the query of an index without its defaults", async (kv, lab) => {
   await usersOf(kv).index(["role"]).create();
   await usersOf(kv).put("a", { email: "a", role: "guest" });

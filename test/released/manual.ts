@@ -19,7 +19,14 @@ interface IntendedBreak {
   readonly to: string;
 }
 
-const intendedBreaks: readonly IntendedBreak[] = [];
+const intendedBreaks: readonly IntendedBreak[] = [
+  {
+    page: "docs/use/indexes.md",
+    why: "an index finds the values that lack a constant default, so `create` no longer rejects them",
+    from: "await byRole.create().catch((error) => console.log(error.code)); // conflict\n",
+    to: "",
+  },
+];
 
 /** Returns a directory with the pages for users, after the steps of the intended breaks. */
 function writeManual(scope: Scope): string {
