@@ -31,7 +31,7 @@ export interface ScanBudgetOptions {
 export interface ScanShare extends Disposable {
   /** Replaces the number of bytes that the scan holds. Returns the failure of the request if they have no room. */
   hold(bytes: number): Failure | null;
-  /** Waits until the next slice may run. Call `spend` after that slice. */
+  /** Waits until the next slice may run. Measure that slice with `time`. */
   nextSlice(): Promise<Failure | null>;
 }
 
@@ -87,8 +87,14 @@ export class ScanBudget {
     };
   }
 
-  spend(ms: number): void {
-    this.#time.spend(ms);
+  /** Begins to time a slice. Call the result at its end. If the slice has waited, as for the disk, it counts as at most `msMax`. */
+  time(): (msMax: number) => void {
+    const { clock } = this.#options;
+    const startMs = clock.monotonicMs();
+    let hasWaited = false;
+    clock.soon(() => void (hasWaited = true));
+    return (msMax) =>
+      this.#time.spend(Math.min(clock.monotonicMs() - startMs, hasWaited ? msMax : Infinity));
   }
 
   /** A slice runs after its promise has resolved. So only a later turn of the event loop knows the pause that follows from it. */

@@ -1,11 +1,18 @@
 /** Runs a query on one replica: chooses a plan (`plan.ts`), and scans it (`scan.ts`). */
 
-import { queryLimits, type Place } from "../../../../client/wire/query.ts";
+import { queryLimits } from "../../../../client/wire/query.ts";
 import type { Failure, Result } from "../../../store/failure.ts";
 import type { FieldIndex } from "../state/index-list.ts";
 import { advisedIndex, planOfKeys, plansOf, type Plan, type PrefixQuery } from "./plan.ts";
 import { rangeOfRun } from "./run-range.ts";
-import { overScanMax, replacedState, scan, type ScanAccess, type Scanned } from "./scan.ts";
+import {
+  overScanMax,
+  replacedState,
+  scan,
+  type ScanAccess,
+  type ScanOptions,
+  type Scanned,
+} from "./scan.ts";
 
 export interface Found extends Scanned {
   readonly index: FieldIndex | null;
@@ -25,26 +32,24 @@ const probedRunsMax = 32;
 export async function findMatches(
   access: ScanAccess,
   query: PrefixQuery,
-  options: {
+  options: Omit<ScanOptions, "scanMax"> & {
     /** They are ready, and have an entry for each key that can match. */
     readonly indexes: readonly FieldIndex[];
     /** The revision at which the indexes were read. */
     readonly minRevision: number;
-    readonly after: Place | null;
-    readonly signal: AbortSignal | undefined;
   },
 ): Promise<Result<Found> | AdvisedFailure> {
-  const { indexes, after, signal } = options;
+  const { indexes } = options;
   const asked = query.scanMax ?? queryLimits.scanned;
   const scanMax = query.conditions
     ? Math.min(asked, queryLimits.scannedInTransaction)
     : // A list of keys has a run for each, and only a single run can end early.
       Math.max(asked, query.mayEndEarly ? queryLimits.listValues : 0);
   let plan = await smallestOf(access, query.prefix, plansOf(indexes, query));
-  let found = await scan(access, query, plan, { after, scanMax, signal });
+  let found = await scan(access, query, plan, { ...options, scanMax });
   if (found === overScanMax && query.mayEndEarly === true) {
     plan = planOfKeys(query);
-    found = await scan(access, query, plan, { after, scanMax, signal });
+    found = await scan(access, query, plan, { ...options, scanMax });
   }
   if (found === overScanMax) return tooManyKeys(query, plan, scanMax);
   if (!found.ok) return found;

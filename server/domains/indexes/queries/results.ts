@@ -30,9 +30,11 @@ export class Page<Item> {
   readonly #query: WireQuery;
   readonly #compare: RowOrder["compare"];
   readonly #limit: number;
+  readonly #bytesMax: number;
   readonly #looksAhead: boolean;
 
-  constructor(query: WireQuery, { compare }: RowOrder) {
+  constructor(query: WireQuery, { compare }: RowOrder, bytesMax = resultBytesMax) {
+    this.#bytesMax = Math.min(bytesMax, resultBytesMax);
     this.#query = query;
     this.#compare = compare;
     this.#limit = query.limit ?? queryLimits.rows;
@@ -61,7 +63,7 @@ export class Page<Item> {
     }
     items.splice(low, 0, { item, place, bytes });
     this.bytes += bytes;
-    while (items.length > this.#limit || (this.bytes > resultBytesMax && items.length > 1))
+    while (items.length > this.#limit || (this.bytes > this.#bytesMax && items.length > 1))
       this.endAt((items.at(-2) as PlacedItem<Item>).place);
   }
 

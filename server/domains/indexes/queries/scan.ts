@@ -46,20 +46,24 @@ import { isOwnKeyOfQueue } from "../../jobs/state/job-rows.ts";
 import { objectIn } from "../state/field-encoding.ts";
 import { entriesIn, fieldsOf } from "../state/index-entries.ts";
 import { covers } from "../state/index-list.ts";
-import { entryKey, keyOfEntry } from "../state/index-rows.ts";
+import { entriesPrefix, entryKey, keyOfEntry } from "../state/index-rows.ts";
 import { objectsOfEntries } from "./entry-fields.ts";
 import type { Plan, PrefixQuery, Run } from "./plan.ts";
 import { hasDefaults } from "./required-tests.ts";
 import { Page, resultBytesMax, tooLarge, Totals } from "./results.ts";
 import { compareStart, conditionOf, emptyRange, nullsOf, rangeToScan } from "./run-range.ts";
 
-export type ScanAccess = Pick<ReplicaAccess, "clock" | "responses" | "read" | "follow">;
+export type ScanAccess = Pick<ReplicaAccess, "responses" | "read" | "follow">;
 
 export interface ScanOptions {
   /** The place of the cursor. */
   readonly after: Place | null;
   readonly scanMax: number;
   readonly signal: AbortSignal | undefined;
+  /** Lowers the limit of a page. */
+  readonly bytesMax?: number | undefined;
+  /** The totals are one part of a count, which begins at this position and ends at `scanMax`. It shows no instant. */
+  readonly partFrom?: string | undefined;
 }
 
 export interface Scanned {
@@ -69,6 +73,8 @@ export interface Scanned {
   readonly scanned: number;
   readonly rows: readonly { readonly row: Row; readonly place: Place }[];
   readonly next: Place | null;
+  /** With `partFrom`: the position of the next part. */
+  readonly nextPart: string | undefined;
   readonly totals: Totals | null;
   readonly conditions: readonly object[];
 }
@@ -81,6 +87,8 @@ const [sliceRows, sliceEntries, sliceBytes, sliceGoneMax] = [256, 1_024, 256 << 
 const [rowsPerSlice, bytesPerRow] = [8, 512];
 /** The work of a scan, in rows, up to which it does not wait for other scans. */
 const shortRows = 512;
+/** The processor time for a row is below this. */
+const rowMsMax = 0.02;
 /** The memory of a held row beside its key and value. */
 const rowOverheadBytes = 200;
 
@@ -154,7 +162,7 @@ class Scan implements KeyFollower {
   readonly #summed: ReturnType<typeof fieldReader> | null;
   readonly #page: Page<Match>;
   readonly #totals: Totals | null;
-  readonly #runs: readonly RunState[];
+  readonly #runs: RunState[];
   readonly #conditions: object[] = [];
   /** The instant of the result. `run` sets it before any change arrives. */
   #start!: Following;
@@ -176,7 +184,7 @@ class Scan implements KeyFollower {
     const reader = (field?: string) => (field === undefined ? null : fieldReader(field, query));
     this.#by = reader(query.totals?.by);
     this.#summed = reader(query.totals?.sum);
-    this.#page = new Page(query, order);
+    this.#page = new Page(query, order, options.bytesMax);
     this.#totals = query.totals === undefined ? null : new Totals(query);
     const seek = { query, plan, order, after: options.after };
     this.#runs = plan.runs.map((run) => ({
@@ -185,11 +193,22 @@ class Scan implements KeyFollower {
       left: rangeToScan(run, seek),
       count: 0,
     }));
+    if (options.partFrom !== undefined) {
+      const from = this.#positionPrefix + options.partFrom;
+      this.#runs.sort((a, b) => compareKeys(a.left.start, b.left.start));
+      for (const state of this.#runs)
+        if (compareKeys(from, state.left.start) > 0) state.left = { ...state.left, start: from };
+    }
+  }
+
+  get #positionPrefix(): string {
+    return this.#plan.index === null ? "" : entriesPrefix(this.#plan.index.id);
   }
 
   // ------------------------------------------------------------------ called by the state machine
 
   #concerns(key: string): boolean {
+    if (this.#options.partFrom !== undefined) return false;
     return this.#failure === null && key.startsWith(this.#query.prefix) && !isHidden(key);
   }
 
@@ -235,8 +254,10 @@ class Scan implements KeyFollower {
     if (this.#plan.isCovering && !start.mayHaveOverdue) this.#changedKeys = new Set();
     for (const state of this.#runs) {
       const failure = await this.#scanRun(state, share);
+      if (failure === overScanMax && this.#options.partFrom !== undefined) break;
       if (failure !== null) return failure;
     }
+    const rest = this.#runs.find(({ left }) => !isEmpty(left))?.left;
     const page = this.#page;
     const doubted = page.items.find(({ item }) => item.doubt !== null)?.item;
     if (doubted?.doubt) return lacksDefault(doubted.row.key, doubted.doubt);
@@ -248,6 +269,7 @@ class Scan implements KeyFollower {
         scanned: this.scanned,
         rows: page.items.map(({ item, place }) => ({ row: start.withTimeLeft(item.row), place })),
         next: page.next,
+        nextPart: rest?.start.slice(this.#positionPrefix.length),
         totals: this.#totals,
         conditions: this.#conditions,
       }
@@ -270,9 +292,9 @@ class Scan implements KeyFollower {
       // A client that has closed its direction of the connection still gets a short result.
       const stop = isLong ? await share.nextSlice() : null;
       if (stop !== null || (isLong && this.#options.signal?.aborted)) return stop ?? abortedRead;
-      const slice = await this.#timed(isLong, () =>
-        this.#slice(state, Math.min(rowsMax, sliceRows)),
-      );
+      const [spend, workBefore] = [isLong && this.#access.responses.scans.time(), this.#work];
+      const slice = await this.#slice(state, Math.min(rowsMax, sliceRows));
+      if (spend) spend((this.#work - workBefore) * rowMsMax);
       if (!slice.ok) return slice;
       ({ last } = slice);
       const heldBytes = this.#page.bytes + (this.#totals?.bytes ?? 0) + this.#changeBytes;
@@ -286,21 +308,6 @@ class Scan implements KeyFollower {
       this.#conditions.push(conditionOf(prefix, this.#plan, run, seen));
     }
     return null;
-  }
-
-  /** If the slice waits, as for the disk, the time is that of other work. Then the slice counts by its rows. */
-  async #timed<T>(isLong: boolean, slice: () => Promise<T>): Promise<T> {
-    if (!isLong) return slice();
-    const { clock, responses } = this.#access;
-    const [startMs, workBefore] = [clock.monotonicMs(), this.#work];
-    let hasWaited = false;
-    clock.soon(() => void (hasWaited = true));
-    const result = await slice();
-    const elapsedMs = clock.monotonicMs() - startMs;
-    responses.scans.spend(
-      Math.min(elapsedMs, hasWaited ? (this.#work - workBefore) / 50 : Infinity),
-    );
-    return result;
   }
 
   /** `passed` is the last entry that the slice has read. */
@@ -364,7 +371,9 @@ class Scan implements KeyFollower {
       for (const listed of rows) {
         const key = index === null ? listed.key : keyOfEntry(listed.key);
         this.#work += 1 + listed.value.byteLength / bytesPerRow;
-        if (listed.revision > this.#start.revision || taken?.has(key) === true) continue;
+        const isNewer =
+          listed.revision > this.#start.revision && this.#options.partFrom === undefined;
+        if (isNewer || taken?.has(key) === true) continue;
         if (!this.#take(state, listed.key, key, listed)) continue;
         state.left = emptyRange;
         return { ok: true, last: key, passed };

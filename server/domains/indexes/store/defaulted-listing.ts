@@ -12,10 +12,10 @@ import { foreignPlace } from "./places.ts";
 import { decodeFields } from "../queries/entry-fields.ts";
 import { isQueryField, type PrefixQuery } from "../queries/plan.ts";
 import { findMatches } from "../queries/replica-queries.ts";
-import type { ScanAccess } from "../queries/scan.ts";
+import type { ScanAccess, ScanOptions } from "../queries/scan.ts";
 
 interface ReadyIndex {
-  readonly access: ScanAccess;
+  readonly access: ScanAccess & { readonly countRowsMax: number };
   readonly index: FieldIndex;
   /** The index is ready at this revision. */
   readonly minRevision: number;
@@ -28,12 +28,16 @@ export async function rowsWithDefaults(
   ready: ReadyIndex,
   listing: IndexQuery,
   placePrefix: string,
-  { after = null, limit = queryLimits.rows, reverse = false, signal }: IndexRowsOptions,
+  { after = null, limit = queryLimits.rows, reverse = false, signal, bytesMax }: IndexRowsOptions,
 ) {
   const place = after === null ? null : placeOfEntryPart(listing, after.slice(placePrefix.length));
   if (after !== null && place === null) return foreignPlace;
   const page = { orderBy: ordersOf(listing, reverse), limit, mayEndEarly: true };
-  const found = await findIn(ready, { ...filterOf(listing), ...page }, { after: place, signal });
+  const found = await findIn(
+    ready,
+    { ...filterOf(listing), ...page },
+    { after: place, signal, bytesMax },
+  );
   if (!found.ok) return found;
   const places = found.rows.map((each) => placePrefix + entryPartOf(listing, each.place));
   return {
@@ -51,19 +55,28 @@ export async function rowsWithDefaults(
 export async function countWithDefaults(
   ready: ReadyIndex,
   listing: IndexQuery,
-  { signal }: IndexCountOptions,
+  placePrefix: string,
+  { from = placePrefix, isPartial = false, signal }: IndexCountOptions,
 ) {
-  const found = await findIn(ready, { ...filterOf(listing), totals: {} }, { after: null, signal });
+  const query = {
+    ...filterOf(listing),
+    totals: {},
+    ...(isPartial && { scanMax: ready.access.countRowsMax }),
+  };
+  const partFrom = from.slice(placePrefix.length);
+  const found = await findIn(ready, query, { after: null, signal, partFrom });
   if (!found.ok) return found;
-  const result = found.totals?.result();
+  const { totals, nextPart, revision } = found;
+  const result = totals?.result();
   const count = result?.ok === true ? (result.totals[0]?.count ?? 0) : 0;
-  return { ok: true, level: "local", count, revision: found.revision } as const;
+  const next = nextPart !== undefined && { next: placePrefix + nextPart };
+  return { ok: true, level: "local", count, revision, ...next } as const;
 }
 
 async function findIn(
   { access, index, minRevision }: ReadyIndex,
   query: PrefixQuery,
-  options: { readonly after: Place | null; readonly signal: AbortSignal | undefined },
+  options: Omit<ScanOptions, "scanMax">,
 ) {
   if (!index.fields.every(isQueryField))
     return badRequest(

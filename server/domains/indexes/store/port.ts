@@ -31,6 +31,7 @@ export const port: PortDeclaration<"indexes"> = {
   create: (replica) =>
     new ReplicaIndexes({
       ...replica,
+      countRowsMax: replica.limits.countRowsMax,
       write: (command, options) =>
         replica.writeTo(
           { machine: indexMachineNumber, bytes: encodeIndexCommand(command) },

@@ -63,6 +63,8 @@ export interface ReplicaIndexesOptions extends Pick<Store, "list" | "count">, Sc
     command: FieldIndexCommand,
     options: OnceOptions,
   ) => Promise<Result<{ readonly result: CommandResult }>>;
+  /** The keys that one part of a count with defaults reads. */
+  readonly countRowsMax: number;
   /** The lack of space that pauses builds. */
   readonly shortage: () => IndexStatus["paused"];
   /** Whether the leader resumes a blocked build when one of its keys is removed. */
@@ -217,10 +219,13 @@ export class ReplicaIndexes implements IndexPort {
     const { from = placePrefix } = options;
     if (!from.startsWith(placePrefix)) return foreignPlace;
     if (hasOwnDefaults(query)) {
-      // A count with defaults has one part.
-      if (from !== placePrefix) return foreignPlace;
       return this.#whileReady(query, options, (index, { minRevision = 0 }) =>
-        countWithDefaults({ access: this.#options, index, minRevision }, query, options),
+        countWithDefaults(
+          { access: this.#options, index, minRevision },
+          query,
+          placePrefix,
+          options,
+        ),
       );
     }
     return this.#whileReady(query, options, async ({ id }, entries) => {

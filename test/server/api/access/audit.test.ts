@@ -193,10 +193,11 @@ test("changes of indexes are logged, and a query with values as a listing of its
   await ask("PUT", `/v1/indexes${named}`);
   await ask("PUT", `/v1/indexes${named}`);
   await ask("GET", `/v1/indexes/rows${named}&equals=["hidden"]`);
+  await ask("POST", "/v1/query?prefix=app/b", asJson({ where: { a: "hidden" } }));
   await ask("DELETE", `/v1/indexes${named}`);
   assert.equal(
     lines().map((line) => line.replace(/ \{.*app\/.*/, "")),
-    ["indexes.create ok", "list ok", "indexes.drop ok"],
+    ["indexes.create ok", "list ok", "list ok", "indexes.drop ok"],
   );
   assert.not.match(lines().join(), "hidden");
 });

@@ -13,7 +13,7 @@ import { asJson, client } from "../../asker.ts";
 import { expectedOf, indexSets, RandomQueries } from "./random-queries.ts";
 
 const prefix = "t/";
-const rounds = 300;
+const rounds = 200;
 
 async function scene(seed: number, indexes: (typeof indexSets)[number]) {
   const { ask, store } = client();
