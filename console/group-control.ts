@@ -5,6 +5,7 @@ import {
   fact,
   h,
   labelled,
+  nameCell,
   nameLink,
   refresh,
   searchField,
@@ -32,12 +33,15 @@ export function groupsSection(view: OpenView, queue: string, group: string | nul
   );
 }
 
+const deletedRemark =
+  "A deleted group rejects new jobs, and its name is erased. To resume it, enter the name under Go to a group.";
+
 function groupsTable(view: OpenView, queue: string): HTMLElement {
   const read = async (after: string | undefined, signal: AbortSignal): Promise<TablePage> => {
     const { groups = [], next } = (await groupsPage(queue, after, signal)) ?? {};
     const lines = groups.map((each): LiveRow => {
       if (each.group === null)
-        return [each.hash, `Hash ${each.hash}`, h("b.warn", "Deleted"), null];
+        return [each.hash, nameCell(`Hash ${each.hash}`), h("b.warn", "Deleted"), null];
       const { group, paused, limit } = each;
       return [
         group,
@@ -46,7 +50,8 @@ function groupsTable(view: OpenView, queue: string): HTMLElement {
         limit && rateText(limit),
       ];
     });
-    return { lines, cursor: next ?? undefined };
+    const remark = groups.some(({ group }) => group === null) ? deletedRemark : undefined;
+    return { lines, cursor: next ?? undefined, remark };
   };
   const columns = ["Group", "State", "Own limit"];
   return pagedTable(view, { label: "Groups with a pause or a limit", columns, read });
