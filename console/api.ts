@@ -42,7 +42,7 @@ export interface Request {
   readonly headers?: Readonly<Record<string, string>>;
   /** Sent as JSON. */
   readonly body?: unknown;
-  /** The node reads a whole range before it responds. */
+  /** The node reads a whole range before it responds, and changes nothing. */
   readonly isScan?: boolean;
   /** Sent in place of the token of this tab. If the node rejects it, the tab keeps its own. */
   readonly token?: string;
@@ -93,7 +93,7 @@ export const setToken = (token: string): void => sessionStorage.setItem(tokenNam
 async function* open(path: string, request: Request): AsyncGenerator<string> {
   const { method = "GET", headers, body, token = tabToken(), signal = never } = request;
   signal.throwIfAborted();
-  const isWrite = method !== "GET";
+  const isWrite = method !== "GET" && request.isScan !== true;
   const given = new AbortController();
   let timer: ReturnType<typeof setTimeout> | undefined;
   const beginWait = (): void => {

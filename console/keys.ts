@@ -5,6 +5,7 @@ import { compareAsNodes } from "../client/wire/key-order.ts";
 import { readableBelow, tabMayWrite, tabMayWriteBelow } from "./access.ts";
 import { codeOf, stream, withQuery } from "./api.ts";
 import { h, refresh, replace, searchField, setText, type Child } from "./dom.ts";
+import { filteredValues } from "./filtered-values.ts";
 import { deleteFolder } from "./folder-deletion.ts";
 import { amountText, countText, keyText, timeText } from "./format.ts";
 import { indexedKeys, indexSelector } from "./indexes.ts";
@@ -28,9 +29,12 @@ export function keysView(view: OpenView): View {
   const text = query.get("find") ?? "";
   const revision = query.get("revision");
   const ordered = query.has("fields") && !revision ? indexedKeys : listing;
+  const [title, heading] = [prefix === "" ? "Keys" : prefix, crumbs(prefix, undefined, revision)];
+  if (query.get("show") === "values" && !revision)
+    return { title, heading, body: [filteredValues(view, folderOf(prefix))] };
   return {
-    title: prefix === "" ? "Keys" : prefix,
-    heading: crumbs(prefix, undefined, revision),
+    title,
+    heading,
     body: [
       tools(view, prefix, text),
       text !== "" && !revision && streamsNote(prefix, text, view.signal),
@@ -121,6 +125,8 @@ function tools(view: OpenView, folder: string, text: string): HTMLElement {
       }),
     ),
     !revision && indexSelector(view, folder),
+    !revision &&
+      h("a.button", { href: viewAddress("keys", { prefix: folder, show: "values" }) }, "Filter"),
     newKey,
   );
 }

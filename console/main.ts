@@ -6,6 +6,7 @@
  *
  *   cluster.ts   the nodes, their load and their disks      figures/     differences of what the nodes count
  *   keys.ts      folders and keys, search                   value.ts     the forms of a value (`value-panel.ts` shows them)
+ *   filtered-values.ts  a query as a table                  filter.ts    its rows (`filter-form.ts`, `value-columns.ts`)
  *   key.ts       one key                                    editor.ts    changes a key, if it has not changed meanwhile
  *   versions.ts  the versions of one key                    draft.ts     unsaved changes
  *   changes.ts   changes as they happen                     follow.ts    a watch that connects again

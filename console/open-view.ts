@@ -38,6 +38,8 @@ export interface ViewPart<Found> {
   readonly pauseMs?: number;
   /** The work of the node grows with the data, as in a count. Other reads are slow only because of the link. */
   readonly isCostly?: boolean | undefined;
+  /** While this is true, the part is read only when the user asks. So its data gets old. */
+  readonly isOnDemand?: boolean;
 }
 
 interface PartState {
@@ -188,7 +190,8 @@ export class OpenView {
     };
     this.#setState(part, {});
     poll(until, pauseMs, async (visible) => {
-      if (finalCodes.has(codeOf(this.#parts.get(part)?.error))) return checkToken();
+      const isFinal = finalCodes.has(codeOf(this.#parts.get(part)?.error));
+      if (isFinal || part.isOnDemand) return checkToken();
       await look(visible);
       if (part.isCostly)
         await sleep(Math.min(restMsMax, restFactor * Math.min(lastMs, beforeMs)) - pauseMs);

@@ -55,11 +55,8 @@ export function listTable<Item>(
   return [pages.element, show];
 }
 
-/** `turned` has to show the page of the new cursor. */
-function pagesOf({ label, columns, empty }: Omit<PagedList, "read">, turned: () => Promise<void>) {
-  const [frame, showLines] = liveTable(label, ...columns);
-  const heading = h("h2", { hidden: true }, label);
-  const status = h("div.status");
+/** The buttons that turn the pages of the table in `frame`. `turned` has to show the page of the new cursor. */
+export function pagerOf(label: string, frame: Element, turned: () => Promise<void>) {
   /** The cursors of the pages after the first, up to the one that is shown. */
   let cursors = (recalled(label) ?? []) as readonly string[];
   let further: readonly string[] = [];
@@ -74,20 +71,33 @@ function pagesOf({ label, columns, empty }: Omit<PagedList, "read">, turned: () 
   };
   const previous = turner("Previous", () => cursors.slice(0, -1));
   const next = turner("Next", () => further);
-  const pager = h("div.pager", { hidden: true }, previous, next);
-  const show = ({ lines, cursor, remark, shown }: TablePage): void => {
-    showLines(lines);
-    stacked(frame);
+  const element = h("div.pager", { hidden: true }, previous, next);
+  /** Takes the cursor of the next page. */
+  const show = (cursor: string | undefined): void => {
     further = cursor === undefined ? cursors : [...cursors, cursor];
     previous.disabled = cursors.length === 0;
     next.disabled = cursor === undefined;
-    pager.hidden = previous.disabled && next.disabled;
-    heading.hidden = empty !== undefined || (lines.length === 0 && pager.hidden);
-    const none = pager.hidden ? (empty ?? "") : "This page is empty.";
+    element.hidden = previous.disabled && next.disabled;
+  };
+  return { element, cursor: () => cursors.at(-1), show };
+}
+
+function pagesOf({ label, columns, empty }: Omit<PagedList, "read">, turned: () => Promise<void>) {
+  const [frame, showLines] = liveTable(label, ...columns);
+  const heading = h("h2", { hidden: true }, label);
+  const status = h("div.status");
+  const pager = pagerOf(label, frame, turned);
+  const show = ({ lines, cursor, remark, shown }: TablePage): void => {
+    showLines(lines);
+    stacked(frame);
+    pager.show(cursor);
+    const isOnlyPage = pager.element.hidden;
+    heading.hidden = empty !== undefined || (lines.length === 0 && isOnlyPage);
+    const none = isOnlyPage ? (empty ?? "") : "This page is empty.";
     refresh(status, remark ?? (lines.length === 0 && none));
     shown?.();
   };
-  return { element: h("div", heading, frame, status, pager), cursor: () => cursors.at(-1), show };
+  return { element: h("div", heading, frame, status, pager.element), cursor: pager.cursor, show };
 }
 
 /** Links of which one is chosen, each with an element for a number. */

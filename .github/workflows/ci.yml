@@ -31,6 +31,7 @@ jobs:
           - --deep nodes
           - --deep operations
           - --deep programs
+          - --deep console
           - --deep simulations
           - --deep bugs
           - --deep settings

@@ -61,6 +61,10 @@ const pictures: readonly (readonly [
   ["keys", "#keys"],
   ["folder", "#keys?prefix=shop/orders/"],
   ["index", "#keys?prefix=shop/orders/&fields=customer,total"],
+  [
+    "filter",
+    "#keys?prefix=shop/orders/&show=values&field0=customer&operator0=equals&type0=text&value0=Ada&sort=total",
+  ],
   ["search", "#keys?find=o"],
   ["json", "#key?name=shop/orders/1001"],
   ["long-key", `#key?name=${longKey}`],

@@ -18,6 +18,7 @@ import {
   logInWith,
   openConsole,
   Pages,
+  pressDeleteFolder,
   pressInRow,
   search,
   shownValue,
@@ -232,6 +233,79 @@ function scenarios(path: string): void {
     await stateIs(page, "Not paused");
     assert.is((await group.status()).limit, null);
     assert.is((await jobs.take({ wait: "10s" }))?.id, "p");
+  });
+
+  scenario("a deleted group is listed by its hash, and is resumed by its name", async (scope) => {
+    const [jobs, name] = [scene().kv.jobs("{erased}"), "ada@example.com"];
+    await jobs.add("ping", { group: name });
+    await jobs.group(name).delete();
+    const page = await opened(scope, addressOf(jobs.name, { show: "groups" }));
+    const row = tableRow(page, /^Hash \S+ Deleted/);
+    await row.waitFor();
+    await page.getByText("To resume it, enter the name").waitFor();
+    assert.not.match(await page.locator("main").innerText(), name);
+    assert.is(await row.getByRole("link").count(), 0);
+    await assertFitsAndIsAccessible(page);
+    await search(page, "Go to a group", name);
+    await stateIs(page, "Deleted");
+    await button(page, `Resume group ${name}`).click();
+    await answerDialog(page, "Resume");
+    await stateIs(page, "Not paused");
+    await jobs.add("again", { group: name });
+  });
+
+  scenario(
+    "Keys neither shows nor deletes the steps of a job, which charges once",
+    async (scope) => {
+      const { kv } = scene();
+      const jobs = kv.jobs("{billing}");
+      let charges = 0;
+      const worker = jobs.work(async (job) => {
+        await job.step("charge", () => ({ charges: ++charges }));
+        await Promise.race([job.sleep("rest", "1h"), job.waitFor("go", { timeout: "1h" })]);
+      });
+      scope.onEnd(() => worker.stop());
+      await jobs.add("{}", { id: "b", keepResult: "1h" });
+      await until("it sleeps", patienceMs, async () => (await jobs.get("b"))?.waitsFor);
+      const keysAt = (prefix: string): string => `#keys?keyspace=shop&prefix=${prefix}`;
+      const page = await opened(scope, "");
+      for (const folder of ["{billing}/", "{billing}/job/"]) {
+        await visit(page, keysAt(folder));
+        await page.getByText("There are only jobs here.").waitFor();
+        assert.is(await button(page, "Delete folder…").count(), 0);
+      }
+      await visit(page, `${keysAt("{billing}/")}&show=values`);
+      await page.getByText("No JSON object matches.").waitFor();
+      await kv.put("{billing}/job/note", "a key of the user");
+      await visit(page, keysAt("{billing}/job/"));
+      await pressDeleteFolder(page);
+      assert.equal(await names(page, "Keys"), ["note"]);
+      await page.getByLabel("Type {billing}/job/ to confirm").fill("{billing}/job/");
+      await answerDialog(page, "Delete 1 key");
+      await page.getByText("Deleted 1 key from {billing}/job/.").waitFor();
+      await jobs.signal("b", "go");
+      await jobs.result("b");
+      assert.is(charges, 1);
+    },
+  );
+
+  scenario("a job does not show the progress of an earlier job with its id", async (scope) => {
+    const jobs = scene().kv.jobs("{films}");
+    const end = Promise.withResolvers<void>();
+    const worker = jobs.work(async (job) => {
+      job.progress({ done: 100, of: 100 });
+      await end.promise;
+    });
+    scope.onEnd(() => worker.stop());
+    scope.onEnd(() => end.resolve());
+    await jobs.add("first", { id: "f", keepId: 0 });
+    const page = await opened(scope, addressOf(jobs.name, { job: "f" }));
+    await region(page, "Progress").getByText("100").first().waitFor();
+    end.resolve();
+    await page.getByText("This job has finished").waitFor();
+    await jobs.add("second", { id: "f", delay: "1h" });
+    await region(page, "Value").getByText("second").waitFor();
+    assert.is(await region(page, "Progress").count(), 0);
   });
 
   scenario("many queues with only records come in pages, each of them once", async (scope) => {
