@@ -9,9 +9,11 @@
  */
 
 import type { CallOptions } from "../requests/options.ts";
-import { entryOfJson, overdueTtlMs, type Entry } from "../values/entry.ts";
+import { notOfNode } from "../requests/reply.ts";
+import { entryOfJson, overdueTtlMs, type Entry, type JsonEntry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
 import { isSelected, type Selection } from "../values/selection.ts";
+import type { QueryResponse } from "../wire/query.ts";
 import { onlyRevision, type Page } from "./listing.ts";
 import { onBehalfOf, type KeyWrite, type RunReads } from "./own-writes.ts";
 import type { Condition, Transaction } from "./transaction.ts";
@@ -31,6 +33,12 @@ export interface TxListing {
   /** The other parts of the selection, as the condition `unchanged` has them. The query of an index has `fields`. */
   readonly selection: object;
   readonly pages: (limit: number, call: CallOptions) => AsyncIterable<Page>;
+}
+
+/** A condition in the response to a query. */
+interface ScannedRange {
+  readonly prefix: string;
+  readonly unchanged: { readonly last?: string };
 }
 
 export type NewTransaction = () => Transaction<[], [], false>;
@@ -197,10 +205,7 @@ export class TxReads implements RunReads {
       const { entries, revisions } = await onBehalfOf(undefined, () =>
         this.#liveEntries(listing, Math.min(limit, room + 1)),
       );
-      if (entries.length > room) {
-        const detail = `a transaction lists at most ${listedKeysMax} keys; give a \`limit\`, or split the work`;
-        throw new KvError("too_large", detail);
-      }
+      if (entries.length > room) throw tooManyListed();
       if (limit === 0) return entries;
       this.#listedCount += entries.length;
       // With the revision of its newest key, an unchanged list has an equal condition in each run.
@@ -210,7 +215,31 @@ export class TxReads implements RunReads {
       this.conditions.push({ prefix: listing.prefix, unchanged } as object as Condition);
       if (this.conditions.length + revisions.length > 2) await this.#confirm([]);
       this.#noteRange(listing, last);
-      for (const entry of entries) this.#noteListed(entry);
+      this.noteListed(entries);
+      return entries;
+    });
+  }
+
+  /** The node returns the ranges that it has scanned as conditions. Pass the entries that the function gets to `noteListed`. */
+  query(
+    ask: (scanMax: number, call: CallOptions) => Promise<QueryResponse<JsonEntry>>,
+  ): Promise<Entry[]> {
+    return this.#inTurn(async () => {
+      this.#fetched.clear();
+      const room = listedKeysMax - this.#listedCount;
+      const response = await onBehalfOf(undefined, () => ask(Math.max(1, room), this.#call));
+      if (response.conditions === undefined) throw notOfNode();
+      const conditions = response.conditions as readonly ScannedRange[];
+      if (response.scanned > room) throw tooManyListed();
+      this.#checkRoomFor(conditions.length);
+      this.#listedCount += response.scanned;
+      const hasEarlierReads = this.conditions.length > 0;
+      this.conditions.push(...(conditions as readonly object[] as Condition[]));
+      if (hasEarlierReads) await this.#confirm([]);
+      for (const { prefix, unchanged } of conditions)
+        this.#noteRange({ prefix, selection: unchanged }, unchanged.last);
+      const entries = response.rows.map((row) => entryOfJson(row));
+      for (const entry of entries) this.#noteDeadline(entry);
       return entries;
     });
   }
@@ -238,16 +267,23 @@ export class TxReads implements RunReads {
   }
 
   /** `last` is the key at which the limit has ended the list. */
-  #noteRange({ prefix, selection }: TxListing, last: string | undefined): void {
+  #noteRange({ prefix, selection }: Omit<TxListing, "pages">, last: string | undefined): void {
     if ("fields" in selection) return void this.#indexed.push(prefix);
     const { reverse, ...bounds } = selection as Selection & { readonly reverse?: boolean };
     const cut = last !== undefined && (reverse === true ? { start: last } : { end: last });
     this.#ranges.push({ prefix, ...bounds, ...cut });
   }
 
-  #noteListed(entry: Entry): void {
-    this.#listed.set(entry.key, entry);
-    this.#readPast.delete(entry.key);
+  /** A condition `unchanged` must stand for the entries. */
+  noteListed(entries: readonly Entry[]): void {
+    for (const entry of entries) {
+      this.#listed.set(entry.key, entry);
+      this.#readPast.delete(entry.key);
+      this.#noteDeadline(entry);
+    }
+  }
+
+  #noteDeadline(entry: Entry): void {
     if (entry.ttlMs === undefined) return;
     const clock = entry.expiresAtMs === undefined ? "ttl" : "date";
     const dueMs = entry.expiresAtMs ?? performance.now() + entry.ttlMs;
@@ -279,6 +315,11 @@ export class TxReads implements RunReads {
     this.#lastRequest = result;
     return result;
   }
+}
+
+function tooManyListed(): KvError {
+  const detail = `a transaction lists at most ${listedKeysMax} keys; give a \`limit\`, or split the work`;
+  return new KvError("too_large", detail);
 }
 
 const conditionOf = ({ key, revision }: Entry): Condition => ({ key, revision });

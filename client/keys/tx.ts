@@ -10,6 +10,7 @@ import type { Entry } from "../values/entry.ts";
 import { badArgument, type KvError } from "../values/error.ts";
 import type { NotInferred } from "../values/json-types.ts";
 import type { Duration } from "../values/time.ts";
+import type { FindQuery } from "../filters/query-types.ts";
 import { checkListLimit } from "./listing.ts";
 import {
   partsOfCommit,
@@ -19,13 +20,16 @@ import {
   type TouchOperation,
   type Transaction,
 } from "./transaction.ts";
-import { changes, changesUnder, isDeletion } from "./tx-overwrites.ts";
+import { changes, changesUnder, isDeletion, type Read } from "./tx-overwrites.ts";
 import type { TxListing } from "./tx-reads.ts";
 import type { TxRun } from "./tx-run.ts";
 
 /** Names the methods by which `Tx` uses a store or an index. */
 export const storeOfTx: unique symbol = Symbol("storeOfTx");
 export const listingOfTx: unique symbol = Symbol("listingOfTx");
+
+/** Names the member by which `updateMany` reads stored bytes. */
+export const runOfTx: unique symbol = Symbol("runOfTx");
 
 export interface TxStore<T> {
   /** The key with the prefix of the store. */
@@ -36,7 +40,18 @@ export interface TxStore<T> {
   readonly ifKey: (entry: Entry) => Entry | undefined | Promise<Entry | undefined>;
   /** The fields of a put that replaces `old`. That is undefined unless the function has read it, and "none" if it has deleted it. */
   putOf(key: string, value: T, old: Entry | "none" | undefined): { value: Uint8Array };
+  /** Resolves to the whole keys and the stored bytes of the matches. */
+  readonly matches: (run: TxRun, query: QueryOfRun) => Promise<Pick<Entry, "key" | "value">[]>;
   readonly txn: OfClient;
+}
+
+export interface QueryOfRun {
+  /** The query of the program. */
+  readonly given: object;
+  /** Replaces the limit of `given`. */
+  readonly limit?: number;
+  /** Null if the function gets no values, so that it can overwrite none of them. */
+  readonly read: Read | null;
 }
 
 /** An empty transaction of the client that a store or an index belongs to. */
@@ -45,6 +60,15 @@ type OfClient = Pick<Transaction, typeof partsOfCommit>;
 /** A store from `kv.typed`. */
 export interface StoreInTx<T> {
   [storeOfTx](): TxStore<T>;
+}
+
+export type TxQuery<T> = Pick<FindQuery<T>, "where" | "orderBy" | "limit">;
+
+/** It has no revision, because the transaction may have written it. */
+export interface TxItem<T> {
+  /** The key without the prefix of the store. */
+  readonly key: string;
+  readonly value: T;
 }
 
 /** A store from `kv.typed`, or an index. */
@@ -113,6 +137,10 @@ export class Tx {
     this.#run = run;
   }
 
+  get [runOfTx](): TxRun {
+    return this.#run;
+  }
+
   /** Resolves to the value, or to undefined. It sees the puts and deletes of this transaction. */
   get<T>(store: StoreInTx<T>, key: string): Promise<T | undefined> {
     return this.#run.reading(async (read) => {
@@ -155,6 +183,47 @@ export class Tx {
       }
       return items;
     });
+  }
+
+  /**
+   * Resolves to the matches, with the puts and deletes of this transaction. A change of any key that the node has scanned is a
+   * conflict. The lists and queries of a transaction scan at most 1,000 keys, so a large store needs an index.
+   */
+  findMany<T>(store: StoreInTx<T>, query: TxQuery<NotInferred<T>> = {}): Promise<TxItem<T>[]> {
+    return this.#run.reading(async (read) =>
+      this.#find(store, { given: checkOptions("tx.findMany", query), read }),
+    );
+  }
+
+  /** The first item that `findMany` would return, or undefined. */
+  findFirst<T>(
+    store: StoreInTx<T>,
+    query: Omit<TxQuery<NotInferred<T>>, "limit">,
+  ): Promise<TxItem<T> | undefined> {
+    return this.#run.reading(async (read) => {
+      const given = checkOptions("tx.findFirst", query);
+      return (await this.#find(store, { given, read, limit: 1 }))[0];
+    });
+  }
+
+  /** The number of items that `findMany` would return. */
+  count<T>(
+    store: StoreInTx<T>,
+    query: Pick<TxQuery<NotInferred<T>>, "where"> = {},
+  ): Promise<number> {
+    return this.#run.reading(async () => {
+      const given = checkOptions("tx.count", query);
+      return (await this.#storeOf(store).matches(this.#run, { given, read: null })).length;
+    });
+  }
+
+  async #find<T>(store: StoreInTx<T>, query: QueryOfRun): Promise<TxItem<T>[]> {
+    const { decode, keyOf, matches } = this.#storeOf(store);
+    const cut = keyOf("").length;
+    return (await matches(this.#run, query)).map(({ key, value }) => ({
+      key: key.slice(cut),
+      value: decode(key, value),
+    }));
   }
 
   /**

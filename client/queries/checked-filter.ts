@@ -12,7 +12,7 @@ import { badArgument, type KvError } from "../values/error.ts";
 import { isObject, isPlain } from "../values/parts.ts";
 import { withArticle } from "../values/stored-json.ts";
 import { isConnective, queryLimits } from "../wire/query.ts";
-import { isOperator, skip, testsKey, type GivenTest } from "./operators.ts";
+import { isOperator, skip, testsKey, type GivenTest } from "../filters/operators.ts";
 
 export type Value = string | number | boolean;
 

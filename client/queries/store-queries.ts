@@ -5,7 +5,7 @@
  *
  * The steps of a query:
  *
- *   1. The compiler checks the fields, the values and the operators (`query-types.ts`).
+ *   1. The compiler checks the fields, the values and the operators (`filters/query-types.ts`).
  *   2. The call checks and copies its filter at once (`checked-filter.ts`).
  *   3. Each value gets its stored forms (`wire-filter.ts`, `field-forms.ts`). If the schema of a field cannot be inspected, the
  *      first query of that field fetches a stored value as a sample.
@@ -32,7 +32,7 @@ import type { JsonObject, Order, QueryResponse, Total, WireQuery } from "../wire
 import { checkedFilter } from "./checked-filter.ts";
 import { FieldDefaults, fieldsMax } from "./field-defaults.ts";
 import { FieldForm, formError } from "./field-forms.ts";
-import type { FoundPage } from "./query-types.ts";
+import type { FoundPage } from "../filters/query-types.ts";
 import { fieldsIn, wireFilter, type FormSource } from "./wire-filter.ts";
 
 /** The method of a typed store that returns its queries. */
@@ -79,7 +79,11 @@ export class StoreQueries<Item> {
 
   async findMany(given: GivenQuery): Promise<FoundPage<Item>> {
     const read = recencyOf(checkOptions("findMany", given));
-    const response = await this.ask(await this.wireOf(given), read);
+    return this.pageOf(await this.wireOf(given), read);
+  }
+
+  async pageOf(query: WireQuery, read: RecencyOptions): Promise<FoundPage<Item>> {
+    const response = await this.ask(query, read);
     const { rows, next, scanned, index, revision = 0, revisions = [revision] } = response;
     const items = rows.map((row) => Object.assign(this.#itemOf(row), { cursor: row.cursor }));
     return { items, cursor: next, scanned, index, revisions };

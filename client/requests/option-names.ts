@@ -156,6 +156,10 @@ export const checkedMethods = {
   commit: writes(write),
   transact: writes(call),
   "tx.put": writes(["ttl", "expiresAt", "lease", "contentType"]),
+  "tx.findMany": writes(["where", "orderBy", "limit"]),
+  "tx.findFirst": writes(["where", "orderBy"]),
+  "tx.count": writes(["where"]),
+  updateMany: guarded(writes([...call, "where", "all", "id", "scanMax"]), { id: [] }),
   "tx.list of a store": writes([...range, "reverse", "limit"]),
   "tx.list of an index": writes(["equals", "start", "end", "startsWith", "reverse", "limit"]),
   "the operation incr": writes(["op", "key", "by", "min", "max", "ttl"]),
@@ -224,6 +228,7 @@ export const checkedMethods = {
   history: reads([...keyRead, "limit"]),
   mirror: reads([...range, ...call, "bytesMax", "onError"]),
   watch: reads(call),
+  live: reads([...call, "where", "orderBy", "limit", "cursor", "scanMax"]),
   "index.status": reads(call),
   connect: reads([
     ...(["timeout", "token", "signal", "idempotencyKeys", "discover", "eachNodeOnce"] as const),
