@@ -81,6 +81,8 @@ function buildClient(format: Format, declarations?: ReadonlyMap<string, string>)
   run("tsc", [
     "--ignoreConfig",
     ...sources,
+    // The client needs the types of no package, so the build is the same with and without Better Auth.
+    "--noResolve",
     "--rootDir",
     clientRoot,
     "--outDir",

@@ -1,4 +1,7 @@
-/** A secondary storage for Better Auth in this store: `betterAuth({ secondaryStorage: secondaryStorage(kv) })`. */
+/**
+ * Better Auth in this store: `betterAuth({ database: database(kv) })`. The optional `secondaryStorage(kv)` takes sessions, codes and
+ * rate limits. It holds no users, so it needs a database too.
+ */
 
 import type { Client } from "../client.ts";
 import { anyRevision } from "../requests/options.ts";
@@ -8,6 +11,8 @@ import { lifetimesOf, type ExpiryOptions } from "./expiry.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { wellFormed } from "../requests/request-parts.ts";
 import { takeUnexpired, unexpired } from "./unexpired.ts";
+
+export { database, type Database, type DatabaseOptions } from "./better-auth/database.ts";
 
 /** `expiry` concerns `set`. The counters of rate limits always have a time to live. */
 export interface SecondaryStorageOptions extends ExpiryOptions {

@@ -284,6 +284,7 @@ export const checkedMethods = {
   simulate: reads([...call, "seeds", "nodes", "objects", "keyspace"]),
   keyvStore: reads(["prefix"]),
   sessionStore: reads(["prefix", "ttl", "expiry"]),
+  database: reads(["prefix", "transaction"]),
   secondaryStorage: reads(["prefix", "expiry"]),
   openKv: reads(["database", "expiry"]),
 } satisfies Record<string, Declaration>;

@@ -3,7 +3,7 @@
 import * as denoKv from "@deno/kv";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { secondaryStorage } from "../../client/adapters/better-auth.ts";
+import { database, secondaryStorage } from "../../client/adapters/better-auth.ts";
 import { openKv } from "../../client/adapters/deno-kv.ts";
 import { sessionStore } from "../../client/adapters/express-session.ts";
 import { keyvStore } from "../../client/adapters/keyv.ts";
@@ -88,6 +88,7 @@ test("the second argument of a deletion takes no bound, and an operation takes n
 
 const adapters: readonly ((kv: Client, options: never) => unknown)[] = [
   keyvStore,
+  database,
   secondaryStorage,
   (kv, options) => sessionStore({ Store: Object }, kv, options),
   async (kv, options) => (await openKv(denoKv, kv, options)).close(),

@@ -2,6 +2,7 @@
 
 import { createHash } from "node:crypto";
 import {
+  cpSync,
   existsSync,
   mkdirSync,
   readFileSync,
@@ -101,6 +102,57 @@ scenario(
   },
 );
 
+const loginProgram = `
+import { betterAuth } from "better-auth";
+import { connect } from "kv/client";
+import { database } from "kv/client/better-auth";
+
+async function main(address: string, email: string): Promise<void> {
+  const kv = connect(address, { timeout: "10s" });
+  const auth = betterAuth({
+    database: database(kv),
+    emailAndPassword: { enabled: true },
+    logger: { disabled: true },
+  });
+  const body = { name: "Ada", email, password: "a long password" };
+  await auth.api.signUpEmail({ body });
+  const found: string = (await auth.api.signInEmail({ body })).user.email;
+  console.log(found === email);
+}
+void main("ADDRESS", crypto.randomUUID() + "@example.org");
+`;
+
+const withoutBetterAuth = `
+import { database, secondaryStorage } from "kv/client/better-auth";
+const error = await database({})({}).count({ model: "user" }).catch((reason) => reason);
+console.log(typeof secondaryStorage, error.message);
+`;
+
+scenario(
+  "the database of Better Auth works, and only its calls need that package",
+  async (scope) => {
+    const { project } = installed();
+    writeFileSync(join(project, "without.mjs"), withoutBetterAuth);
+    await mustRun(scope, project, ["bun", "build", "without.mjs", "--outfile", "bundled.mjs"]);
+    for (const file of ["without.mjs", "bundled.mjs"]) {
+      const printed = await mustRun(scope, project, ["node", file]);
+      assert.match(printed, /^function the package better-auth cannot be loaded.*; install it/);
+    }
+    const directory = scope.temporaryDirectory();
+    const modules = join(directory, "node_modules");
+    cpSync(join(project, "node_modules/kv"), join(modules, "kv"), { recursive: true });
+    symlinkSync(join(root, "node_modules/better-auth"), join(modules, "better-auth"));
+    const program = loginProgram.replace("ADDRESS", await startInstalledNode(scope, project));
+    for (const file of ["module.mts", "script.cts"]) writeFileSync(join(directory, file), program);
+    await mustRun(scope, directory, [
+      ...[...typeChecker, "--ignoreConfig", "--strict", "--exactOptionalPropertyTypes"],
+      ...["--skipLibCheck", "--module", "nodenext", "--types", "", "module.mts", "script.cts"],
+    ]);
+    for (const file of ["module.mjs", "script.cjs"])
+      assert.is(await mustRun(scope, directory, ["node", file]), "true\n", file);
+  },
+);
+
 scenario("the installed program prints its licenses, without a runtime", async (scope) => {
   const command = ["node", "node_modules/.bin/kv", "licenses"];
   const printed = await mustRun(scope, installed().project, command);
@@ -164,7 +216,7 @@ scenario("the installed program runs a cluster", async (scope) => {
 /** As strict as a project can be: the declarations of packages are checked too. */
 const typedProgram = `
 import { connect, json, KvError, type Entry } from "kv/client";
-import { secondaryStorage } from "kv/client/better-auth";
+import { database, secondaryStorage } from "kv/client/better-auth";
 import { sessionStore } from "kv/client/express-session";
 import { keyvStore } from "kv/client/keyv";
 import { rateLimiter } from "kv/client/rate-limiter-flexible";
@@ -180,7 +232,7 @@ async function main(): Promise<void> {
   // @ts-expect-error An entry is no number: the types are there, and not "any".
   const wrong: number = await kv.get("greeting");
   void [entry, age, wrong, counted, mirrored, KvError, keyvStore(kv), secondaryStorage(kv)];
-  void [sessionStore, rateLimiter];
+  void [sessionStore, rateLimiter, database(kv, { transaction: true })];
 }
 void main();
 `;

@@ -14,7 +14,14 @@ import type { Scope } from "./scope.ts";
 const programRuntimes = { node: [], bun: [], deno: ["run", "-A"] } as const;
 
 /** Packages that programs in the manual import. */
-export const libraries = ["@deno/kv", "express-session", "keyv", "rate-limiter-flexible", "zod"];
+export const libraries = [
+  "@deno/kv",
+  "better-auth",
+  "express-session",
+  "keyv",
+  "rate-limiter-flexible",
+  "zod",
+];
 
 interface Program {
   readonly name: string;

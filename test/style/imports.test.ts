@@ -125,6 +125,7 @@ const table: readonly Rule[] = [
       ...["local-data", "object-port", "object-registry"].map((name) => `node/service/${name}.ts`),
     ],
   },
+  { from: "client/adapters/better-auth/library.ts", may: ["client/", "better-auth/adapters"] },
   { from: "client/", may: ["client/"] },
   {
     from: "node/",
@@ -353,7 +354,14 @@ const clientRooms: Readonly<Record<string, readonly string[]>> = {
     "client/jobs/",
     "client/v8/",
   ],
-  "client/adapters/": ["client/values/", "client/requests/", "client/deno/", "client/client.ts"],
+  "client/adapters/better-auth/": ["client/values/", "client/requests/", "client/client.ts"],
+  "client/adapters/": [
+    "client/values/",
+    "client/requests/",
+    "client/deno/",
+    "client/adapters/better-auth/",
+    "client/client.ts",
+  ],
 };
 
 const builtins = new Set(builtinModules);

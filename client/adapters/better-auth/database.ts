@@ -1,0 +1,160 @@
+/**
+ * The database of Better Auth in this store: `betterAuth({ database: database(kv) })`.
+ *
+ *   Better Auth and its plugins
+ *     → the adapter of this file    loads the factory and creates the indexes, at the first call
+ *     → the factory of Better Auth  adds stored names, defaults, ids and joins (`library.ts`)
+ *     → `Rows`                      runs queries and transactions on one typed store for each table
+ *
+ * A row's id is its key. Unique indexes decide races, so the database needs no transaction around a sign-up.
+ */
+
+import type { Client, OrderBy, Tx } from "../../client.ts";
+import { checkOptions } from "../../requests/option-checks.ts";
+import { wellFormed } from "../../requests/request-parts.ts";
+import { badArgument, KvError } from "../../values/error.ts";
+import { adapterMethods, loadAdapterFactory } from "./library.ts";
+import type { Adapter, AdapterContext, Row, Target } from "./library.ts";
+import { numericIds, Rows } from "./rows.ts";
+import { queriedName, tablesOf, type Table } from "./tables.ts";
+
+export interface DatabaseOptions {
+  /** The prefix of all keys. Default: `auth/`. */
+  readonly prefix?: string;
+  /** Makes the transactions of Better Auth atomic. After a conflict, their hooks run again. Default: false. */
+  readonly transaction?: boolean;
+}
+
+/** The option `database` of Better Auth, which supplies the type of the result. */
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters
+export type Database = <Result extends { readonly id: string }>(options: object) => Result;
+
+interface AuthOptions {
+  readonly advanced?: { readonly database?: { generateId?: unknown; useNumberId?: unknown } };
+}
+
+const config = {
+  adapterId: "kv",
+  adapterName: "kv",
+  supportsDates: false,
+  supportsJSON: true,
+  supportsArrays: true,
+  supportsNumericIds: false,
+};
+
+/** The first call of Better Auth creates the missing indexes, which needs the right `admin`. */
+export function database(kv: Client, options: DatabaseOptions = {}): Database {
+  const { prefix = "auth/", transaction = false } = checkOptions("database", options);
+  wellFormed(prefix, "prefix");
+  if (typeof transaction !== "boolean")
+    throw badArgument("`transaction` must be true or false", "transaction");
+  /** The schemas whose indexes exist. No promise is shared, because it would end with its request on Cloudflare Workers. */
+  const indexed = new Set<string>();
+
+  async function open(auth: object): Promise<(tx?: Tx) => Adapter> {
+    const factory = await loadAdapterFactory();
+    let tables: ReadonlyMap<string, Table> = new Map();
+    const adapterIn = (tx?: Tx): Adapter =>
+      factory({
+        config,
+        adapter(context) {
+          if (tx === undefined) tables = tablesOf(context.schema);
+          return methodsOf(new Rows(kv, { prefix, tables, ...(tx && { tx }) }), context);
+        },
+      })(auth);
+    const plain = adapterIn();
+    const indexes = JSON.stringify([...tables.values()].map((each) => [each.name, each.indexes]));
+    if (!indexed.has(indexes)) await new Rows(kv, { prefix, tables }).createIndexes();
+    indexed.add(indexes);
+    return (tx) => (tx === undefined ? plain : adapterIn(tx));
+  }
+
+  return ((auth: AuthOptions) => {
+    const { generateId, useNumberId } = auth.advanced?.database ?? {};
+    if (generateId === "serial" || useNumberId === true) throw numericIds();
+    let adapterIn: ((tx?: Tx) => Adapter) | undefined;
+    const opened = async () => (adapterIn ??= await open(auth));
+    const adapter: object = {
+      ...callsOf(async () => (await opened())()),
+      id: config.adapterId,
+      options: { adapterConfig: { ...config, transaction } },
+      async transaction(run: (adapter: object) => Promise<unknown>) {
+        if (!transaction) return run(adapter);
+        const within = await opened();
+        const runIn = (inner: Adapter) => {
+          const joined = { ...adapter, ...callsOf(() => inner) };
+          return run({ ...joined, transaction: (nested: typeof run) => nested(joined) });
+        };
+        return kv.transact((tx) => runIn(within(tx))).catch(rethrowForBetterAuth);
+      },
+    };
+    return adapter;
+  }) as Database;
+}
+
+function callsOf(adapter: () => Adapter | Promise<Adapter>): object {
+  const calls = adapterMethods.map((name) => [
+    name,
+    async (given: unknown) => (await adapter())[name](given).catch(rethrowForBetterAuth),
+  ]);
+  return Object.fromEntries(calls) as object;
+}
+
+/** Better Auth recognizes a lost race by the codes of SQL databases, such as the SQLSTATE of a unique violation. */
+function rethrowForBetterAuth(error: unknown): never {
+  throw KvError.is(error, "duplicate") ? Object.assign(error, { errno: "23505" }) : error;
+}
+
+interface FindMany extends Target {
+  readonly sortBy?: { readonly field: string; readonly direction: "asc" | "desc" } | undefined;
+  readonly offset?: number | undefined;
+  readonly limit: number;
+}
+
+interface Increment extends Target {
+  readonly increment: Readonly<Record<string, number>>;
+  readonly set?: Row | undefined;
+}
+
+/** The interface `CustomAdapter` of Better Auth. The factory applies `select` and `join` to the results. */
+function methodsOf(rows: Rows, { getFieldName }: AdapterContext): object {
+  return {
+    create: ({ model, data }: Target & { data: Row }) => rows.create(model, data),
+    findOne: async (target: Target) => (await rows.find(target, { limit: 1 }))[0] ?? null,
+    findMany({ sortBy, offset, limit, ...target }: FindMany) {
+      const model = target.modelKey ?? target.model;
+      const orderBy: OrderBy<Row> | undefined = sortBy && {
+        [queriedName(getFieldName({ model, field: sortBy.field }))]: sortBy.direction,
+      };
+      return rows.find(target, { orderBy, offset, limit });
+    },
+    count: (target: Target) => rows.count(target),
+    update: (target: Target & { update: Row }) =>
+      rows.changeOne(target, (row) => updated(row, target.update)),
+    updateMany: (target: Target & { update: Row }) =>
+      rows.changeMany(target, (row) => updated(row, target.update)),
+    incrementOne: (target: Increment) =>
+      rows.changeOne(target, (row) => updated(row, { ...sumsOf(row, target), ...target.set })),
+    delete: async (target: Target) => void (await rows.deleteOne(target)),
+    deleteMany: (target: Target) => rows.deleteMany(target),
+    consumeOne: (target: Target) => rows.deleteOne(target),
+  };
+}
+
+function updated(row: Row, fields: Row): Row {
+  const next = { ...row, ...fields };
+  if (next["id"] === row["id"]) return next;
+  throw badArgument(
+    "the id of a row cannot change; create a new row, and delete the old row",
+    "id",
+  );
+}
+
+function sumsOf(row: Row, { increment }: Increment): Row {
+  const sums = Object.entries(increment).map(([field, by]) => {
+    const old = row[field] ?? 0;
+    if (typeof old === "number" && Number.isFinite(by)) return [field, old + by];
+    throw badArgument(`the field \`${field}\` and its increment must be numbers`, field);
+  });
+  return Object.fromEntries(sums) as Row;
+}
