@@ -2,6 +2,7 @@
  * Jobs before the feature `release-3`, as 2.0.0 executes them. A debounced job waits only while another job of its id has begun,
  * whichever of them is older, and always keeps its place in its group. A retry runs every failed job, and opens no output.
  * Jobs with and without `idUntil` are never duplicates. A new job leaves the progress of an earlier job with its id.
+ * A job whose plain id is a `uniqueId` holds the id of that `uniqueId`.
  */
 
 import {
@@ -46,6 +47,7 @@ export const earlierRecordRules: RecordRules = {
   },
   isOutdated: () => false,
   jobOfOtherForm: () => null,
+  newestSibling: (_, jobs, { queue, id }) => jobs.find(queue, id),
   dropEarlierProgress: () => {},
   debounceUpkeep: () => new DeferredJobs(),
   reopensOutputs: false,

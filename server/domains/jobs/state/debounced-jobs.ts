@@ -46,6 +46,7 @@ import {
   jobOfOtherForm,
   plainJobOf,
   rangesOfStem,
+  siblingsMax,
   stemOfId,
 } from "./reused-ids.ts";
 import type { JobReader } from "./stored-jobs.ts";
@@ -71,9 +72,6 @@ export interface WallMoment {
   readonly wallMs: number;
   readonly revision: Index;
 }
-
-/** Maximum number of jobs of one id that a search looks at. */
-export const siblingsMax = 64;
 
 /** The ids in the keys of the jobs in a queue that share the program's id with `id`, the newest first. */
 function idsOfId(jobs: JobReader, queue: string, id: string): string[] {

@@ -161,7 +161,7 @@ function putJob(
     const added = { queue, id, state: jobStateIn(stateBytes) };
     const other = rules.jobOfOtherForm(jobs, added);
     const holder = other !== null && holdsIdOf(other, added) ? other : null;
-    id = idToAdd(rows, jobs, { queue, id, state: stateBytes });
+    id = idToAdd(rows, jobs, { queue, id, state: stateBytes }, rules);
     const isTaken = isIdTaken(rows, queue, id);
     const inTheWay = rules.hasParts ? keyInTheWayOf(rows, { ...added, id }, isTaken) : null;
     if (inTheWay !== null) return rejected("keyInTheWay", inTheWay);

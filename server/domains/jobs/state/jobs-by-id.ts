@@ -20,7 +20,7 @@ import {
   orphanChildren,
   type WritablePrefixes,
 } from "./orphans.ts";
-import { firstIdIn, idInKeys, isNewerId, rangesOfStem, stemOf } from "./reused-ids.ts";
+import { firstIdIn, hasIdUntil, idInKeys, isNewerId, rangesOfStem, stemOf } from "./reused-ids.ts";
 import { recordIn, removePages, StepPages } from "./step-pages.ts";
 
 declare module "../../../state/commands/transaction.ts" {
@@ -89,6 +89,7 @@ function jobsWithId(rows: Rows, { queue, id }: NamedJobs, count: number): Job[] 
     .values()
     .map((each) => jobs.find(queue, each))
     .filter((job) => job !== null)
+    .filter((job) => job.id === idInKeys(id) || hasIdUntil(job))
     .take(count + 1)
     .toArray();
 }

@@ -14,10 +14,10 @@ import { createHash } from "node:crypto";
 import type { JobOptionTable } from "../../../../client/wire/job-options.ts";
 import { failedQueue, jobValueKey } from "./job-rows.ts";
 import { prefixRange, type KeyRange } from "../../../state/commands/key-range.ts";
-import type { Job } from "./job-record.ts";
+import { recordKeyOf, type Job } from "./job-record.ts";
 import { hasBegun, jobStateIn } from "./job-state.ts";
 import type { JobReader } from "./stored-jobs.ts";
-import { ScanEffort, type RowReader } from "../../../state/rows/rows.ts";
+import { firstKeysIn, ScanEffort, type RowReader } from "../../../state/rows/rows.ts";
 
 export type IdUntil = JobOptionTable["idUntil"]["choices"][number];
 
@@ -89,11 +89,31 @@ export function idAfter(newest: string, id: string): string {
   return id.slice(0, stemLength) + String(number).padStart(numberDigits, "0") + id.slice(numberEnd);
 }
 
+/** Maximum number of jobs of one id that a search looks at. */
+export const siblingsMax = 64;
+
+/** The newest job with `idUntil` in the queue, if `newest` is the first id with its stem. A program may choose a plain id with the stem. */
+export function newestSibling(
+  rows: RowReader,
+  jobs: JobReader,
+  { queue, id: newest }: Pick<Job, "queue" | "id">,
+): Job | null {
+  const first = jobs.find(queue, newest);
+  if (first === null || hasIdUntil(first)) return first;
+  const stem = stemOfId(newest);
+  // The rows lack the changes of this transaction, and the table may list only one unchanged job.
+  const keys = firstKeysIn(rows, prefixRange(recordKeyOf(queue, stem)), siblingsMax);
+  const listed = Iterator.from(jobs.idsWith(queue, stem)).take(siblingsMax);
+  const ids = [...keys.flatMap((key) => reusedIdIn(key) ?? []), ...listed].sort();
+  return ids.flatMap((id) => jobs.find(queue, id) ?? []).find(hasIdUntil) ?? null;
+}
+
 /** The id in the keys with which a job is added. If another job holds the program's id, it is the id of that job, so `putJob` adds nothing. */
 export function idToAdd(
   rows: RowReader,
   jobs: JobReader,
   { queue, id, state }: { readonly queue: string; readonly id: string; readonly state: Uint8Array },
+  rules: { readonly newestSibling: typeof newestSibling },
 ): string {
   if (!isReused(id, state)) return id;
   const ofRecords = [queue, failedQueue(queue)].map((each) => {
@@ -103,8 +123,8 @@ export function idToAdd(
   const ofKeys = rangesOfStem(queue, id).map((range) => firstIdIn(rows, range));
   const [newest] = [...ofRecords, ...ofKeys].flatMap((each) => each ?? []).sort();
   if (newest === undefined) return id;
-  const holder = jobs.find(queue, newest);
-  return holder !== null && holdsId(holder) ? newest : idAfter(newest, id);
+  const holder = rules.newestSibling(rows, jobs, { queue, id: newest });
+  return holder !== null && holdsId(holder) ? holder.id : idAfter(newest, id);
 }
 
 const holdsId = ({ id, state }: Pick<Job, "id" | "state">): boolean =>

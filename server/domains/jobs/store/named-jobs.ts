@@ -9,7 +9,7 @@ import { operationsMax } from "../../../state/commands/transaction.ts";
 import { hasMark } from "../state/debounced-jobs.ts";
 import { recordKeyOf } from "../state/job-record.ts";
 import { jobStateIn } from "../state/job-state.ts";
-import { idInKeys, reusedIdIn, stemOf } from "../state/reused-ids.ts";
+import { idInKeys, isReused, reusedIdIn, stemOf, stemOfId } from "../state/reused-ids.ts";
 import type { Failure } from "../../../store/failure.ts";
 import { findJob, type FoundJob, type StoredJob } from "./job-lookup.ts";
 import type { QueueAccess } from "./queue-access.ts";
@@ -18,33 +18,59 @@ import { local } from "./queue-lanes.ts";
 /** Maximum number of jobs that one request cancels. Each needs two operations. */
 const cancelledMax = operationsMax / 2;
 
-/** The ids in the first keys with this prefix: the newest job comes first. */
+/** The ids in the first keys with this prefix: the newest job comes first. With `afterId`, the list begins after the keys of that job. */
 async function idsBelow(
   { node }: QueueAccess,
   prefix: string,
-  limit: number,
+  { limit, afterId }: { readonly limit: number; readonly afterId?: string | undefined },
 ): Promise<string[] | Failure> {
-  const listed = await node.replica.list({ prefix, limit, keysOnly: true, ...local });
+  const after = afterId ? `${prefix}${afterId.slice(stemOfId(afterId).length)}~` : null;
+  const listed = await node.replica.list({ prefix, after, limit, keysOnly: true, ...local });
   return listed.ok ? listed.rows.flatMap(({ key }) => reusedIdIn(key) ?? []) : listed;
 }
 
-/** The newest job that has a key with one of the prefixes. Null if there is none. */
+/** The newest `count` jobs with `idUntil` that have a key with this prefix. */
+async function jobsBelow(
+  access: QueueAccess,
+  prefix: string,
+  count: number,
+): Promise<StoredJob[] | Failure> {
+  const jobs: StoredJob[] = [];
+  for (let afterId: string | undefined; jobs.length < count;) {
+    const listed = await idsBelow(access, prefix, { limit: count - jobs.length, afterId });
+    if ("ok" in listed) return listed;
+    if (listed.length === 0) break;
+    const finding = [...new Set(listed)].map(async (id) => ({
+      id,
+      found: await findJob(access, id),
+    }));
+    for (const { id, found } of await Promise.all(finding)) {
+      if (!found.ok) return found;
+      if (found.job !== null && isReused(id, found.job.state.value)) jobs.push(found.job);
+    }
+    afterId = listed.at(-1);
+  }
+  return jobs;
+}
+
+/** The newest job with `idUntil` that has a key with one of the prefixes. Null if there is none. */
 async function newestBelow(
   access: QueueAccess,
   prefixes: readonly string[],
 ): Promise<FoundJob | null> {
-  for (let tried: string | undefined; ;) {
+  for (let tried: string | undefined, afterId: string | undefined; ;) {
     const ids: string[] = [];
     for (const prefix of prefixes) {
-      const first = await idsBelow(access, prefix, 1);
+      const first = await idsBelow(access, prefix, { limit: 1, afterId });
       if ("ok" in first) return first;
       ids.push(...first);
     }
     const [newest] = ids.sort();
     if (newest === undefined || newest === tried) return null;
     const found = await findJob(access, newest);
-    if (!found.ok || found.job !== null) return found;
-    tried = newest;
+    if (!found.ok || (found.job !== null && isReused(newest, found.job.state.value))) return found;
+    if (found.job === null) tried = newest;
+    else afterId = newest;
   }
 }
 
@@ -76,8 +102,11 @@ export async function hasSeveralJobs(
   id: string,
   newest: string,
 ): Promise<boolean | Failure> {
-  const ids = await idsBelow(access, recordKeyOf(access.queue, stemOf(id)), 2);
-  return "ok" in ids ? ids : ids.length + Number(newest === idInKeys(id)) > 1;
+  const [prefix, limit] = [recordKeyOf(access.queue, stemOf(id)), newest === idInKeys(id) ? 1 : 2];
+  // The keys alone show that most ids have only one job.
+  const ids = await idsBelow(access, prefix, { limit });
+  const jobs = "ok" in ids || ids.length < limit ? ids : await jobsBelow(access, prefix, limit);
+  return "ok" in jobs ? jobs : jobs.length === limit;
 }
 
 /** If no job with the id has failed, the result may have another job. */
@@ -107,23 +136,15 @@ export async function findJobsToCancel(
   const jobs: StoredJob[] = plain.job?.place === "queue" ? [plain.job] : [];
   const prefix = recordKeyOf(access.queue, stemOf(id));
   const room = cancelledMax - jobs.length;
-  const listed = await idsBelow(access, prefix, room + 1);
-  if ("ok" in listed) return listed;
-  const queued = listed.slice(0, room);
-  for (const found of await Promise.all(queued.map((each) => findJob(access, each)))) {
-    if (!found.ok) return found;
-    if (found.job !== null) jobs.push(found.job);
-  }
-  if (jobs.length > 0) return { jobs, omitted: listed.length > room ? "queue" : undefined };
+  const queued = await jobsBelow(access, prefix, room + 1);
+  if ("ok" in queued) return queued;
+  jobs.push(...queued.slice(0, room));
+  if (jobs.length > 0) return { jobs, omitted: queued.length > room ? "queue" : undefined };
   const failed = await newestBelow(access, [failedPrefix(access.queue, id)]);
-  const kept = await idsBelow(access, jobValueKey(access.queue, stemOf(id)), operationsMax);
-  if ("ok" in kept) return kept;
-  const ids = [...new Set(kept)].slice(0, cancelledMax - 2);
-  const done = await Promise.all(ids.map((each) => findJob(access, each)));
-  for (const found of [plain, failed, ...done]) {
-    if (found?.ok === false) return found;
-    if (found?.job) jobs.push(found.job);
-  }
-  const hasMore = kept.length === operationsMax || new Set(kept).size > ids.length;
-  return { jobs, omitted: hasMore ? "done" : undefined };
+  if (failed?.ok === false) return failed;
+  const doneMax = cancelledMax - 2;
+  const done = await jobsBelow(access, jobValueKey(access.queue, stemOf(id)), doneMax + 1);
+  if ("ok" in done) return done;
+  const ended = [plain.job, failed?.job, ...done.slice(0, doneMax)].flatMap((job) => job ?? []);
+  return { jobs: ended, omitted: done.length > doneMax ? "done" : undefined };
 }

@@ -114,6 +114,38 @@ story("`uniqueId` names one of the jobs of an id", async ({ kv }) => {
   assert.equal([due, failed], [1, 0]);
 });
 
+for (const place of ["queue", "failed", "done"]) {
+  story(`a job whose id is a \`uniqueId\` is no job of that id: ${place}`, async ({ kv }) => {
+    const [jobs, { id }] = [kv.jobs("q"), untilEnded];
+    await jobs.add("first", untilEnded);
+    const uniqueId = (await jobs.get(id))?.uniqueId ?? "";
+    await (await taken(jobs)).finish();
+    await jobs.add("other", { id: uniqueId, keep: "1h" });
+    if (place === "failed") await (await taken(jobs)).fail();
+    if (place === "done") await (await taken(jobs)).finish();
+    assert.is((await jobs.cancelling(id).commit()).results[0].cancelled, false);
+    assert.is((await rejection(jobs.signalling(id, "go").commit())).code, "not_found");
+    assert.is((await rejection(jobs.signal(id, "go"))).code, "not_found");
+    assert.equal([await jobs.get(id), await jobs.retryFailed({ id })], [undefined, 0]);
+    assert.not(await jobs.cancel(id, { finished: true }));
+    const add = async () => (await jobs.add("second", { ...untilEnded, keep: "1h" })).added;
+    assert.equal([await add(), await add(), await jobs.signal(id, "go")], [true, false, true]);
+    assert.equal([await jobs.cancel(id), (await jobs.get(uniqueId))?.id], [true, uniqueId]);
+  });
+}
+
+story("a job holds its id behind a job whose id is an earlier `uniqueId`", async ({ kv }) => {
+  const jobs = kv.jobs("q");
+  await jobs.add("first", untilTaken);
+  const uniqueId = (await jobs.get("sync"))?.uniqueId ?? "";
+  await (await taken(jobs)).finish();
+  await jobs.add("second", untilTaken);
+  await jobs.add("other", { id: uniqueId });
+  assert.not((await jobs.add("third", untilTaken)).added);
+  assert.is((await jobs.get("sync"))?.id, "sync");
+  for (const value of ["third", "other"]) assert.is((await taken(jobs)).text(), value);
+});
+
 story("one transaction adds one job of an id", async ({ kv }) => {
   const addition = { op: "addJob", queue: "q", value: "", ...untilTaken } as const;
   let running: Job | undefined;
