@@ -4,6 +4,7 @@ import { connect, KvError, type Client, type KvErrorCode } from "../../../client
 import type { CommittedChange, CommittedChanges } from "../../../lab/state/changes.ts";
 import type { SeededRandom } from "../../../lab/world/random.ts";
 import { claim, type Coverage, type Trace } from "../../../lab/world/trace.ts";
+import { isActive } from "../../../server/state/features/known-features.ts";
 import type { ClientFaults } from "./faults.ts";
 import { JobHistory } from "./job-history.ts";
 import type { Site } from "./site.ts";
@@ -22,6 +23,8 @@ export interface CallTerms {
   /** Errors that the call may have without a fault. */
   readonly codes?: readonly KvErrorCode[];
   readonly isWait?: boolean;
+  /** The call must get `not_implemented` during a hold, and only then. */
+  readonly needsUpgrade?: boolean;
 }
 
 interface ClientTerms {
@@ -48,6 +51,8 @@ export class ClientScene {
   readonly coverage: Coverage;
   /** No further fault comes, and the programs begin nothing new. */
   isOver = false;
+  /** No node has enabled the features of this release yet. */
+  isHeld = true;
   /** The names of the calls that have not ended. */
   readonly openCalls = new Set<{ readonly name: string }>();
   readonly #options: SceneOptions;
@@ -63,6 +68,7 @@ export class ClientScene {
     this.faults = options.faults;
     this.coverage = options.coverage;
     this.#told = { history: this.history, jobs: new JobHistory(), index: 0 };
+    this.#lookAtHold();
   }
 
   // ------------------------------------------------------------------ the model
@@ -95,6 +101,7 @@ export class ClientScene {
   /** Call after each event. */
   look(): void {
     const { history } = this;
+    this.#lookAtHold();
     if (this.#told.history !== history) this.#told = { history, jobs: new JobHistory(), index: 0 };
     while (history.has(this.#told.index + 1)) {
       this.#told.jobs.follow(history, ++this.#told.index);
@@ -104,6 +111,17 @@ export class ClientScene {
         }
       }
     }
+  }
+
+  #lookAtHold(): void {
+    this.isHeld &&= !this.#upgradesOfNodes().includes(true);
+  }
+
+  /** For each node, whether it knows that the hold has ended. */
+  #upgradesOfNodes(): boolean[] {
+    return this.#options.site.cluster.machines.map(({ life }) =>
+      isActive(life?.replica.configurations.committed ?? null, "queue-parts"),
+    );
   }
 
   // ------------------------------------------------------------------ waits
@@ -157,17 +175,23 @@ export class ClientScene {
   async ending<T>(name: string, call: Promise<T>, terms: CallTerms = {}): Promise<CallEnding<T>> {
     const [{ history: before }, sinceMs, open] = [this, performance.now(), { name }];
     const history = (): CommittedChanges | null => (this.history === before ? before : null);
+    const mayMeetHold = terms.needsUpgrade === true && this.#upgradesOfNodes().includes(false);
     this.openCalls.add(open);
     this.note(`${name} begins`);
     try {
       const value = await call;
       this.note(`${name} ends`);
+      claim(!(terms.needsUpgrade && this.isHeld), () => `${name} succeeds during a hold`);
       return { value, history: history() };
     } catch (error) {
       if (!KvError.is(error)) throw error;
       const { code, outcome = "no outcome", message } = error;
       this.note(`${name} fails: ${code}, ${outcome}`);
       this.coverage.add(`a call fails: ${code}, ${outcome}`);
+      if (code === "not_implemented" && mayMeetHold) {
+        this.coverage.add(`a hold rejects ${name}`);
+        return { error, history: history() };
+      }
       const isAborted = code === "aborted" && terms.signal?.aborted === true;
       const isExcused = terms.isWait
         ? this.faults.excusesWait(sinceMs) || history() === null

@@ -155,6 +155,8 @@ test("jobs keep their promises while they migrate from keys to records", async (
       ],
       ...["a job commits its effect", "jobs of a group run together"],
       "a parent gets the results of its children",
+      ...["a hold rejects setting the limit", "a group reaches its rate limit"],
+      ...["a hold rejects signalling", "a record has steps"],
     ],
     seedsMin: 6,
     seedsMax: 60,

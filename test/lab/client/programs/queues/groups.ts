@@ -4,6 +4,7 @@
  * - The jobs of a group start in the order in which they have joined it, and only below their limit.
  * - With a limit of 1, the effects of a group therefore keep their order.
  * - No window of the log's clock has more takes of a group than its rate limit allows, while an operator pauses and resumes groups.
+ * - A hold rejects the limit and the pauses. The limit then applies to groups that already have jobs.
  * - No job is stranded in its group.
  */
 
@@ -27,6 +28,7 @@ const allTerms = [
 const pausedGroups = ["a", "c", "d"];
 /** Each group has this limit. */
 const rate = { max: 3, per: 400 };
+const ofSetting = { needsUpgrade: true };
 
 export const jobGroups: Program = (scene) => new Groups(scene).run();
 
@@ -38,6 +40,8 @@ class Groups {
   readonly #cancelled = new Set<string>();
   /** The entry of each take, by group. */
   readonly #takes = new Map<string, number[]>();
+  /** The rate limit applies to the entries after this one. */
+  #limitedAfter = Infinity;
   #count = 0;
 
   constructor(scene: ClientScene) {
@@ -55,7 +59,8 @@ class Groups {
   async run(): Promise<void> {
     const [scene, model] = [this.#scene, this.#model];
     const operator = scene.connect().jobs(queue);
-    while ("error" in (await scene.ending("setting the limit", operator.groupLimit(rate))));
+    const limiting = this.#setLimit(operator);
+    if (!scene.isHeld) await limiting;
     let isAdding = true;
     const isDone = (): boolean => !isAdding && !model.lives.some((life) => model.isPending(life));
     const adding = async (kv: Client): Promise<void> => {
@@ -67,7 +72,14 @@ class Groups {
           await scene.ending("resuming", operator.group(name).resume());
     };
     const workers = new CommittingWorkers(scene, model, { failingShare: 0.1, isDone });
-    await Promise.all([adding(scene.connect()), workers.run()]);
+    await Promise.all([adding(scene.connect()), workers.run(), limiting]);
+  }
+
+  async #setLimit(jobs: ReturnType<Client["jobs"]>): Promise<void> {
+    const scene = this.#scene;
+    while ("error" in (await scene.ending("setting the limit", jobs.groupLimit(rate), ofSetting)))
+      await scene.rest(1_000);
+    this.#limitedAfter = scene.revision;
   }
 
   async #change(kv: Client): Promise<void> {
@@ -85,8 +97,10 @@ class Groups {
         ];
     await Promise.all(calls.map((call) => scene.ending("adding jobs", call)));
     const group = jobs.group(random.pick(pausedGroups));
-    if (scene.chance(0.4))
-      await scene.ending("changing a pause", scene.chance(0.3) ? group.pause() : group.resume());
+    if (scene.chance(0.4)) {
+      const change = scene.chance(0.3) ? group.pause() : group.resume();
+      await scene.ending("changing a pause", change, ofSetting);
+    }
     const id = String(this.#count - random.below(8));
     if (scene.chance(0.3)) await scene.ending("retrying", jobs.retryFailed({ id }));
     if (!scene.chance(0.2)) return;
@@ -107,7 +121,7 @@ class Groups {
   }
 
   #checkRate({ firstState: { group } }: JobLife, index: number): void {
-    if (group === undefined) return;
+    if (group === undefined || index <= this.#limitedAfter) return;
     const { history, coverage } = this.#scene;
     const sinceMs = history.timeMs(index) - rate.per;
     const takes = [...(this.#takes.get(group) ?? []), index].filter(

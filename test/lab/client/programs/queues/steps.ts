@@ -6,6 +6,7 @@
  * - No step reaches a later job with the same id, and no page outlives its job.
  * - Each signal wakes its job, also after one that does not fit its schema. Each child is added once.
  * - A job that has only run code with a patch gets true.
+ * - A hold rejects `tx.signal` and `tx.cancel`. Most runs then have the code without the patch, because it fails their attempt.
  */
 
 import * as v from "valibot";
@@ -27,6 +28,8 @@ class Orders {
   /** The id of each order that is in its queue, and its text. */
   readonly #present = new Map<string, string>();
   readonly #children = new Set<string>();
+  /** The orders that have run the code without the patch. */
+  readonly #unpatched = new Set<string>();
   #isAdding = true;
   #count = 0;
 
@@ -56,7 +59,8 @@ class Orders {
     };
     const adding = Promise.all(["a", "b", "c"].map((id) => this.#keepAdding(scene.connect(), id)));
     await Promise.all([adding.then(() => (this.#isAdding = false)), this.#work(false), frail()]);
-    const left = scene.jobHistory.rowsAt(scene.revision, (key) => pageOfKey(key) !== null);
+    const isOwnPage = (key: string): boolean => key.startsWith("step-") && pageOfKey(key) !== null;
+    const left = scene.jobHistory.rowsAt(scene.revision, isOwnPage);
     claim(left.length === 0, () => `${left[0]?.key} has outlived its job`);
   }
 
@@ -75,13 +79,17 @@ class Orders {
       if (scene.chance(0.3)) await scene.ending("signalling", jobs.signal(id, "go", 0), { codes });
       const alone = () =>
         isCancelled ? jobs.cancel(id, { running: true }) : jobs.signal(id, "go", true);
-      const call: Promise<unknown> = scene.chance(0.5)
+      const [isAlone, wasHeld] = [scene.chance(0.5), scene.isHeld];
+      const call: Promise<unknown> = isAlone
         ? alone()
         : kv.transact((tx) =>
             isCancelled ? tx.cancel(jobs, id) : tx.signal(jobs, id, "go", true),
           );
-      const ending = await scene.ending(isCancelled ? "cancelling" : "signalling", call, { codes });
+      const terms = { codes, needsUpgrade: !isAlone };
+      const ending = await scene.ending(isCancelled ? "cancelling" : "signalling", call, terms);
       if ("error" in ending || isCancelled) continue;
+      // During a hold, the nodes drop a signal after one that does not fit, and tell the sender.
+      if (wasHeld && ending.value === false) continue;
       const isStill = (): boolean => text !== undefined && this.#present.get(id) === text;
       const forget = scene.demand(() => this.#overdueSignal(id, isStill()));
       await scene.until(() => !isStill());
@@ -151,7 +159,11 @@ class Orders {
     await job.sleep("rest", scene.random.below(300));
     const answer = await job.waitFor("go", { timeout: "1d", schema: v.boolean() });
     claim(answer !== undefined, () => `the wait of ${text} has ended early`);
-    claim(await job.patched("pack"), () => `${text} has passed a patch without asking`);
+    if (scene.isHeld && scene.chance(0.8)) this.#unpatched.add(text);
+    else if (!(await job.patched("pack"))) {
+      claim(this.#unpatched.has(text), () => `${text} has passed a patch without asking`);
+      scene.coverage.add("an order has passed a patch during a hold");
+    }
     const values = [`${text}/0`, `${text}/1`];
     const packing = job.children("pack", kv.jobs(parts), values, options);
     const [ends] = await Promise.all([packing, step("label"), step("bill")]);

@@ -4,8 +4,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { ResumableJob } from "../../../../../../client/client.ts";
 import type { Lab } from "../../../../../../lab/simulate.ts";
-import { startWorker, story, taken, until } from "../job-scene.ts";
-import { relayedClient } from "../../../../../lab/relayed-client.ts";
+import { hasState, startWorker, story, taken, until } from "../job-scene.ts";
+import { refusal, relayedClient } from "../../../../../lab/relayed-client.ts";
 import { deployment, long } from "./deployment.ts";
 
 type Code = "old" | "patched" | "retired" | "cleaned";
@@ -444,6 +444,20 @@ story("a worker of 2.0.0 gets no job with a patch, and the job keeps its attempt
   await until(lab, async () => (await jobs.get("j"))?.error?.includes("worker of 3.0"));
   await deploy(orderOf("patched", ran));
   assert.equal([await end(), ran], [true, ["new charge"]]);
+});
+
+story("during a hold, each question uses up an attempt and waits for its pause", async (lab) => {
+  const { kv } = relayedClient(lab, (request, send) =>
+    request.path === "/v1/txn" ? refusal(400, "bad_request") : send(),
+  );
+  const jobs = lab.kv.jobs("q");
+  await jobs.add("", { id: "j", retry: ["2s", "2s"] });
+  const { errors } = startWorker(kv.jobs("q"), async (job) => void (await job.patched("new")));
+  await lab.sleep("3s");
+  assert.is(errors.length, 2);
+  await until(lab, () => hasState(jobs, "j", "failed"));
+  assert.is(errors.length, 3);
+  assert.match((await jobs.get("j"))?.error ?? "", "end the hold");
 });
 
 test.run();
