@@ -92,9 +92,9 @@ export interface ReplicaAccess extends Pick<Store, "list" | "count"> {
 /** The instant at which a follower has begun. */
 export interface Following {
   readonly revision: Index;
-  /** The time of day is an estimate if it is unknown. */
+  /** The time of day is an estimate if it is unknown. While dates are held, it is undefined, so no date has passed. */
   readonly now: Moment;
-  /** False if no row is overdue at `now`, even if dates are held. */
+  /** False if no row is overdue at `now`. */
   readonly mayHaveOverdue: boolean;
   /** Gives the row its `ttlMs` at `now`. */
   readonly withTimeLeft: (row: Row) => Row;

@@ -42,13 +42,13 @@ import {
   type Failure,
   type Result,
 } from "../../../store/failure.ts";
-import { isOwnKeyOfQueue } from "../../jobs/state/job-rows.ts";
 import { objectIn } from "../state/field-encoding.ts";
 import { entriesIn, fieldsOf } from "../state/index-entries.ts";
 import { covers } from "../state/index-list.ts";
 import { entriesPrefix, entryKey, keyOfEntry } from "../state/index-rows.ts";
 import { objectsOfEntries } from "./entry-fields.ts";
 import type { Plan, PrefixQuery, Run } from "./plan.ts";
+import { QueueData } from "./queue-data.ts";
 import { hasDefaults } from "./required-tests.ts";
 import { Page, resultBytesMax, tooLarge, Totals } from "./results.ts";
 import { compareStart, conditionOf, emptyRange, nullsOf, rangeToScan } from "./run-range.ts";
@@ -129,6 +129,9 @@ const isEmpty = ({ start, end }: KeyRange): boolean => compareKeys(start, end) >
 const contains = ({ start, end }: KeyRange, key: string): boolean =>
   compareKeys(key, start) >= 0 && compareKeys(key, end) < 0;
 
+/** A listed row may have the key of its entry. */
+const keyOf = ({ key }: Row): string => (isHidden(key) ? keyOfEntry(key) : key);
+
 const bytesOf = ({ key, value }: Row): number => key.length + value.byteLength;
 
 export async function scan(
@@ -163,6 +166,7 @@ class Scan implements KeyFollower {
   readonly #page: Page<Match>;
   readonly #totals: Totals | null;
   readonly #runs: RunState[];
+  readonly #queueData: QueueData;
   readonly #conditions: object[] = [];
   /** The instant of the result. `run` sets it before any change arrives. */
   #start!: Following;
@@ -186,6 +190,7 @@ class Scan implements KeyFollower {
     this.#summed = reader(query.totals?.sum);
     this.#page = new Page(query, order, options.bytesMax);
     this.#totals = query.totals === undefined ? null : new Totals(query);
+    this.#queueData = new QueueData(access);
     const seek = { query, plan, order, after: options.after };
     this.#runs = plan.runs.map((run) => ({
       run,
@@ -214,6 +219,10 @@ class Scan implements KeyFollower {
 
   wantsRowBefore(key: string, { revision }: RowRevisions): boolean {
     if (revision > this.#start.revision || !this.#concerns(key)) return false;
+    return this.#mayBeAhead(key) || this.#queueData.wantsReplaced(key);
+  }
+
+  #mayBeAhead(key: string): boolean {
     const [only, other] = this.#runs;
     return (
       this.#plan.index !== null ||
@@ -230,8 +239,11 @@ class Scan implements KeyFollower {
     }
     const { rowBefore } = change;
     if (rowBefore !== null && this.wantsRowBefore(key, rowBefore)) {
-      this.#replaced.push(rowBefore);
-      this.#changeBytes += bytesOf(rowBefore) + rowOverheadBytes;
+      const [isAhead, isKept] = [this.#mayBeAhead(key), this.#queueData.wantsReplaced(key)];
+      if (isAhead) this.#replaced.push(rowBefore);
+      if (isKept) this.#queueData.keepReplaced(rowBefore);
+      const bytes = bytesOf(rowBefore) + rowOverheadBytes;
+      this.#changeBytes += (Number(isAhead) + Number(isKept)) * bytes;
     }
     if (this.#changeBytes > resultBytesMax) this.#fail(tooManyChanges);
   }
@@ -346,9 +358,21 @@ class Scan implements KeyFollower {
       { level: "local" },
     );
     if (!found.ok) return found;
-    if (!this.#start.isCurrent()) return replacedState;
     assert(found.answer.type === "list", "the result is that of a list");
     const { rows, more, last: passed, rest } = found.answer;
+    // Writes may replace further rows meanwhile.
+    for (let left = indexOnly ? [] : rows; ; left = []) {
+      const doubted = [...left, ...this.#replaced].filter((row) =>
+        this.#queueData.isInDoubt(keyOf(row), row),
+      );
+      if (doubted.length === 0) break;
+      const instant = this.#options.partFrom === undefined ? this.#start.revision : Infinity;
+      for (const row of doubted) {
+        const failure = await this.#queueData.examine(keyOf(row), row, instant);
+        if (failure !== null) return failure;
+      }
+    }
+    if (!this.#start.isCurrent()) return replacedState;
     this.#lastRevision = found.revision;
     this.#work += rowsPerSlice + (rest === null ? 0 : sliceRows);
 
@@ -421,8 +445,9 @@ class Scan implements KeyFollower {
     return false;
   }
 
-  #isShown(key: string, { expiresMs, contentType }: Row): boolean {
-    if (isOverdue(expiresMs, this.#start.now) || isOwnKeyOfQueue(key)) return false;
+  #isShown(key: string, row: Row): boolean {
+    const { expiresMs, contentType } = row;
+    if (isOverdue(expiresMs, this.#start.now) || this.#queueData.has(row)) return false;
     return contentType === null || !isProgressOrReceipt({ key, contentType });
   }
 

@@ -52,6 +52,7 @@ import type { OnceOptions, ReadMeta, ReadOptions, RowSelection } from "../../../
 import type { Store } from "../../../store/store.ts";
 import { placeIn } from "../queries/cursor.ts";
 import { countWithDefaults, hasOwnDefaults, rowsWithDefaults } from "./defaulted-listing.ts";
+import { OmittedKeys } from "../queries/omitted-keys.ts";
 import type { PrefixQuery } from "../queries/plan.ts";
 import { findMatches } from "../queries/replica-queries.ts";
 import type { ScanAccess } from "../queries/scan.ts";
@@ -122,9 +123,11 @@ export const compareDefinitions = (a: FieldIndexDefinition, b: FieldIndexDefinit
 
 export class ReplicaIndexes implements IndexPort {
   readonly #options: ReplicaIndexesOptions;
+  readonly #omittedKeys: OmittedKeys;
 
   constructor(options: ReplicaIndexesOptions) {
     this.#options = options;
+    this.#omittedKeys = new OmittedKeys(options);
   }
 
   async create(definition: FieldIndexDefinition, options: OnceOptions = {}) {
@@ -246,7 +249,8 @@ export class ReplicaIndexes implements IndexPort {
         ({ prefix, isReady, flat }) => prefix === query.prefix && isReady && !flat,
       );
       const scope = { indexes, after, minRevision: seen.revision, signal: options.signal };
-      const found = await findMatches(this.#options, query, scope);
+      const omittedKeys = this.#omittedKeys;
+      const found = await findMatches(this.#options, query, { ...scope, omittedKeys });
       if (!found.ok) return found;
       const { index, lastRevision } = found;
       if (index === null || lastRevision === seen.revision) return { ...found, ...first.meta };

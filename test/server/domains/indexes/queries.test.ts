@@ -96,7 +96,7 @@ test("with mayEndEarly, pages end at scanMax and at 8 MiB, and miss no match", a
   }
 });
 
-test("overdue keys, the data of queues and hidden rows never match", async () => {
+test("overdue keys, the data of queues and hidden rows never match, but a held date does", async () => {
   const { ask, store, run } = await scene(1, ["n"]);
   store.wallAheadMs = Date.UTC(2030, 0);
   await store.put("t/ttl", bytesOf({ n: 0 }), { ttlMs: 1_000 });
@@ -120,8 +120,12 @@ test("overdue keys, the data of queues and hidden rows never match", async () =>
   });
   store.set("other", bytesOf(1));
   store.wallAheadMs += 2_000;
-  assert.equal([(await run({})).keys, await counted()], ["t/1000 t/ttl", 2]);
+  assert.equal([(await run({})).keys, await counted()], ["t/1000 t/date t/ttl", 3]);
+  assert.is((await ask("GET", "/v1/kv/t/date")).status, 200);
   store.timeMs += 2_000;
+  assert.equal([(await run({})).keys, await counted()], ["t/1000 t/date", 2]);
+  store.dropRow(heldDatesKey);
+  store.set("other", bytesOf(2));
   assert.equal([(await run({})).keys, await counted()], ["t/1000", 1]);
   assert.ok(store.rows.has("t/ttl") && store.rows.has("t/date"));
 });

@@ -100,4 +100,21 @@ test("a query of cold rows does not hold up a put", () =>
     }
   }));
 
+test("a scan of cold rows takes the rows that writes replace ahead of it", () =>
+  withCluster(async (lab, cluster) => {
+    const accounts = lab.kv.typed(json<Account>(), "a/");
+    await Promise.all(names.map((name) => accounts.put(name, { cents: 1, group: 0 })));
+    dropCaches(cluster);
+    const state = { isOver: false, writes: 0 };
+    async function rewriteFromEnd(): Promise<void> {
+      for (; !state.isOver; state.writes++)
+        await accounts.put(names.at(-1 - state.writes) as string, { cents: 1, group: 1 });
+    }
+    // A query waits for the earlier writes of its client, so it begins first.
+    const summed = accounts.totals({ sum: "cents" }).finally(() => (state.isOver = true));
+    const [[total]] = await Promise.all([summed, rewriteFromEnd()]);
+    assert.is(total?.sum, count);
+    assert.ok(state.writes > 3, `${state.writes} writes`);
+  }));
+
 test.run();
