@@ -188,6 +188,7 @@ export class ResponseBudget {
   }
 
   spend(bytes: number): void {
+    this.scans.noteRead();
     if (bytes <= tinyResponseBytesMax) return;
     this.#turnBytes += bytes;
     if (bytes <= smallResponseBytesMax) this.#turnSmallBytes += bytes;

@@ -8,6 +8,8 @@ import type { Failure } from "../store/failure.ts";
 
 /** It is below one half, because the collection of garbage is not measured. */
 const timeShare = 0.4;
+/** Other reads lose more than the time of a slice, because it also stalls their rounds and displaces their cached data. */
+const timeShareBesideReads = 0.25;
 /** After a quiet time, scans of some ten thousand rows need no pause. */
 const creditMs = 100;
 /** Each write informs each running scan. */
@@ -52,6 +54,8 @@ export class ScanBudget {
   readonly #waiting: (() => void)[] = [];
   #isScheduled = false;
   #bytes = 0;
+  /** The node has served a read since the end of the last slice. */
+  #hasRead = false;
 
   constructor(options: ScanBudgetOptions) {
     this.#options = options;
@@ -93,8 +97,17 @@ export class ScanBudget {
     const startMs = clock.monotonicMs();
     let hasWaited = false;
     clock.soon(() => void (hasWaited = true));
-    return (msMax) =>
-      this.#time.spend(Math.min(clock.monotonicMs() - startMs, hasWaited ? msMax : Infinity));
+    const weight = this.#hasRead ? timeShare / timeShareBesideReads : 1;
+    return (msMax) => {
+      const ms = Math.min(clock.monotonicMs() - startMs, hasWaited ? msMax : Infinity);
+      this.#time.spend(weight * ms);
+      this.#hasRead = false;
+    };
+  }
+
+  /** Call it for each read of the node. Reads during a slice do not count. */
+  noteRead(): void {
+    this.#hasRead = true;
   }
 
   /** A slice runs after its promise has resolved. So only a later turn of the event loop knows the pause that follows from it. */
