@@ -372,7 +372,8 @@ export function orderOf(query: WireQuery): RowOrder {
     placeOf: (row, key) => readers.map((read) => read(row, key)),
     compare(a, b) {
       for (let at = 0; at < signs.length; at++) {
-        const [left, right] = [a[at] as Scalar, b[at] as Scalar];
+        const left = a[at] as Scalar;
+        const right = b[at] as Scalar;
         if (left === right) continue;
         const nulls = left === null || right === null ? orderBy[at]?.nulls : undefined;
         if (nulls !== undefined) return (left === null) === (nulls === "first") ? -1 : 1;

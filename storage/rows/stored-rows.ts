@@ -101,15 +101,19 @@ export class StoredRows {
     return this.#emptyRanges.get(start) === end;
   }
 
-  *scan({ start, end }: KeyRange, { reverse, keysOnly, indexOnly }: ScanOptions): Generator<Row> {
+  *scan({ start, end }: KeyRange, options: ScanOptions): Generator<Row> {
     if (this.isKnownEmpty({ start, end })) return;
+    const { reverse, keysOnly, indexOnly } = options;
     const { scanIndex, scanKeys, scanRows, twins } = this.#statements;
     const skipsRows = indexOnly === true && twins.exist;
     const rowScans = keysOnly ? scanKeys : scanRows;
     const scans = skipsRows ? scanIndex : rowScans;
     let [from, to] = [start, end];
     let last: string | null = null;
+    let expected = options.expectedRows ?? 0;
     for (let rowsMax = keysOnly && !skipsRows ? firstKeysPerScan : rowsPerScan; ;) {
+      if (expected > 0) rowsMax = Math.min(rowsMax, expected);
+      expected -= rowsMax;
       const page: SqliteRow[] = reverse
         ? scans.backward.all(from, to, rowsMax)
         : scans.forward.all(from, last ?? "", to, rowsMax);

@@ -16,7 +16,8 @@ function listRows(reader: RowReader, query: ListQuery): ListResult {
   const answer = new ListMaker(query);
   const left = after === null ? range : rangeBehind(range, after, reverse);
   const effort = effortOf(query);
-  for (const row of reader.scan(left, { reverse, keysOnly, indexOnly, effort })) {
+  const options = { reverse, keysOnly, indexOnly, effort, expectedRows: limit + 1 };
+  for (const row of reader.scan(left, options)) {
     if (answer.count === limit || !answer.addRow(row)) return answer.made(true);
   }
   return answer.ended(left, effort);

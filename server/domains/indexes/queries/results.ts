@@ -52,9 +52,13 @@ export class Page<Item> {
     return this.#looksAhead || this.items.length < this.#limit ? this.end : null;
   }
 
+  admits(place: Place): boolean {
+    return this.end === null || this.#compare(place, this.end) <= 0;
+  }
+
   add(item: Item, place: Place, bytes: number): void {
-    const { items, end } = this;
-    if (end !== null && this.#compare(place, end) > 0) return;
+    if (!this.admits(place)) return;
+    const { items } = this;
     // The first look is at the last item, because most rows arrive in order.
     let [low, high] = [0, items.length];
     for (let at = high - 1; low < high; at = (low + high) >> 1) {

@@ -50,6 +50,7 @@ import { objectsOfEntries } from "./entry-fields.ts";
 import type { Plan, PrefixQuery, Run } from "./plan.ts";
 import { QueueData } from "./queue-data.ts";
 import { hasDefaults } from "./required-tests.ts";
+import { mayHaveTexts, requiredTextsOf } from "./required-texts.ts";
 import { Page, resultBytesMax, tooLarge, Totals } from "./results.ts";
 import { compareStart, conditionOf, emptyRange, nullsOf, rangeToScan } from "./run-range.ts";
 
@@ -160,6 +161,7 @@ class Scan implements KeyFollower {
   readonly #plan: Plan;
   readonly #options: ScanOptions;
   readonly #matches: ReturnType<typeof matcherOf>;
+  readonly #texts: readonly Uint8Array[];
   readonly #order: RowOrder;
   readonly #by: ReturnType<typeof fieldReader> | null;
   readonly #summed: ReturnType<typeof fieldReader> | null;
@@ -184,6 +186,7 @@ class Scan implements KeyFollower {
     this.#plan = plan;
     this.#options = options;
     this.#matches = matcherOf(query);
+    this.#texts = requiredTextsOf(query, plan.narrowing);
     const order = (this.#order = orderOf(query));
     const reader = (field?: string) => (field === undefined ? null : fieldReader(field, query));
     this.#by = reader(query.totals?.by);
@@ -438,11 +441,17 @@ class Scan implements KeyFollower {
     state.count++;
     this.scanned++;
     if (state.nulls !== null && entry.startsWith(state.nulls)) return false;
+    if (!this.#mayEnd(state.run) && !mayHaveTexts(row.value, this.#texts)) return false;
     const object = this.#isShown(key, row) ? objectIn(row.value) : null;
     if (object === null) return false;
     if (this.#totals === null) return this.#place(state.run, object, key, row);
     this.#count(object, key);
     return false;
+  }
+
+  /** If true, the place of any row can end the run, also of a row that does not match. */
+  #mayEnd({ depth, leads }: Run): boolean {
+    return depth > leads.length && this.#page.bound !== null;
   }
 
   #isShown(key: string, row: Row): boolean {
@@ -464,15 +473,17 @@ class Scan implements KeyFollower {
 
   #place(run: Run, object: JsonObject, key: string, row: Row): boolean {
     const name = key.slice(this.#query.prefix.length);
-    const [page, order, { after }] = [this.#page, this.#order, this.#options];
-    let [isMatch, doubt] = [true, null as UnknownDefault | null];
+    const page = this.#page;
+    const order = this.#order;
+    const { after } = this.#options;
+    let isMatch = true;
+    let doubt: UnknownDefault | null = null;
     try {
       isMatch = this.#matches(object, name);
     } catch (error) {
       doubt = unknownDefaultIn(error);
     }
-    const mayEnd = run.depth > run.leads.length;
-    if (!isMatch && !(mayEnd && page.bound !== null)) return false;
+    if (!isMatch && !this.#mayEnd(run)) return false;
     let place: Place;
     try {
       place = order.placeOf(object, name);
@@ -481,12 +492,16 @@ class Scan implements KeyFollower {
       return false;
     }
     const isOwn = run.isShared !== true || run.leads.every((lead, at) => lead === place[at]);
-    if (isMatch && isOwn && (after === null || order.compare(place, after) > 0))
+    if (
+      isMatch &&
+      isOwn &&
+      page.admits(place) &&
+      (after === null || order.compare(place, after) > 0)
+    )
       page.add({ row: row.key === key ? row : { ...row, key }, doubt }, place, bytesOf(row));
-    const { bound } = page;
-    if (!mayEnd || bound === null) return false;
+    if (!this.#mayEnd(run)) return false;
     const sorted: Scalar[] = [...run.leads, ...place.slice(run.leads.length, run.depth)];
-    const side = compareStart(order, sorted, bound);
+    const side = compareStart(order, sorted, page.bound as Place);
     return side > 0 || (side === 0 && run.isSorted);
   }
 }

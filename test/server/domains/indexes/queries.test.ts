@@ -130,6 +130,23 @@ test("overdue keys, the data of queues and hidden rows never match, but a held d
   assert.ok(store.rows.has("t/ttl") && store.rows.has("t/date"));
 });
 
+test("a text matches in each of its spellings, and as a default", async () => {
+  const { store, run } = await scene(0);
+  const long = "é".repeat(40);
+  for (const [key, json] of Object.entries({
+    plain: '{"a":"é/"}',
+    escaped: String.raw`{"a":"\u00e9\/"}`,
+    elsewhere: '{"a":"é","b":"é/"}',
+    missing: "{}",
+    long: `{"a":["${long}"]}`,
+    longer: `{"a":["${long}é"]}`,
+  }))
+    store.set(`t/${key}`, Buffer.from(json));
+  assert.is((await run({ where: { a: "é/" } })).keys, "t/escaped t/plain");
+  assert.is((await run({ where: { a: "x" }, defaults: { a: "x" } })).keys, "t/missing");
+  assert.is((await run({ where: { a: { has: long } } })).keys, "t/long");
+});
+
 test("a query needs the right to read its whole prefix", async () => {
   const { ask, store } = await scene(2);
   const made = await store.tokens.create({ name: "app", rights: { read: ["t/1000"] } });
