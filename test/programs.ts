@@ -10,6 +10,7 @@
  * - `program`: `--redis FILE`, `--etcd FILE`, and `--packages DIR` with the npm packages `ioredis` and `etcd3`
  * - `jobs`: `redis-server` or `--redis FILE`, and `--packages DIR` with the npm packages `bullmq` and `ioredis`
  * - `steps`: PostgreSQL, and `--packages DIR` with the npm package `@dbos-inc/dbos-sdk`
+ * - `queries`, `transactions`: PostgreSQL, and `--packages DIR` with the npm package `pg`
  * - `streams`: `--packages DIR` with the npm package `@durable-streams/server`
  * - `keyspaces`: a C compiler, `cc`, and Linux with root, which limits the processor time of each node
  * - `capacity`: Linux with root
@@ -123,6 +124,10 @@ const bench: Record<string, Program> = {
   transactions: {
     summary: "transfers with transact beside PostgreSQL, and the cost of unique puts and of tags",
     command: ["node", "test/bench/transactions.ts"],
+  },
+  queries: {
+    summary: "six queries beside PostgreSQL, and gets beside scans of a million keys",
+    command: ["node", "test/bench/queries/compare.ts"],
   },
   streams: {
     summary: "appends, deliveries and the memory of readers, beside @durable-streams/server",

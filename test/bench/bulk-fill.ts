@@ -12,18 +12,20 @@ interface FilledKeys {
   readonly first: number;
   readonly end: number;
   readonly valueBytes: number;
+  /** Default: a text of `valueBytes` bytes. */
+  readonly valueAt?: (at: number) => string;
   readonly access?: Access | undefined;
 }
 
 async function writePart(
   node: Running,
-  { first, end, valueBytes, access }: FilledKeys,
+  { first, end, valueBytes, valueAt, access }: FilledKeys,
 ): Promise<void> {
   const value = "x".repeat(valueBytes);
   const operations = Array.from({ length: end - first }, (_, i) => ({
     op: "put",
     key: keyOf(first + i),
-    value,
+    value: valueAt?.(first + i) ?? value,
   }));
   const response = await fetch(`${originAt(node.httpPort, access)}/v1/txn`, {
     method: "POST",

@@ -51,6 +51,7 @@ const sections: Record<string, string[][]> = {
   ],
   steps: [[...words("bench steps --rounds 3 --warm-up 20"), ...postgres, ...packages, ...other]],
   transactions: [[...words("bench transactions"), ...postgres, ...packages]],
+  queries: [[...words("bench queries"), ...postgres, ...packages]],
   streams: [[...words("bench streams"), ...packages]],
   cold: [[...words("bench disks --rounds 3 --only cold-gets|cold-puts|warm-gets"), ...etcd]],
   life: [words("soak life")],
