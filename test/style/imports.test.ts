@@ -135,7 +135,7 @@ const table: readonly Rule[] = [
     ],
   },
   // This example is a web server.
-  { from: "examples/resumable-chat.ts", may: ["kv/", "node:"] },
+  { from: "examples/app/", may: ["examples/app/", "kv/", "node:", "better-auth", "hono", "zod"] },
   { from: "examples/", may: ["kv/", "zod"] },
   // The page runs in browsers. It shares the small parts that need nothing else.
   { from: "console/", may: ["console/", "client/", "server/domains/jobs/state/job-rows.ts"] },
