@@ -184,7 +184,7 @@ const settableLimitRows = (): DeclaredRow[] =>
     return { Name: code(name), Default: numberText(value), Range: range, Meaning: meaning };
   });
 
-// ------------------------------------------------------------------ metrics and alerts
+// ------------------------------------------------------------------ metrics
 
 /** `gauge("NAME", "HELP", …)`, or `{ name, type, help }`. `test/e2e/metrics.test.ts` compares the result with real nodes. */
 const metricDeclaration =
@@ -201,24 +201,17 @@ const metricRows = (): DeclaredRow[] =>
       }),
     );
 
-function alertRows(): DeclaredRow[] {
-  const [, ...rules] = textOf("deploy/alerts.yaml").split(/^ *- (?=alert: )/m);
-  return rules.map((rule) => {
-    const field = (pattern: RegExp): string => pattern.exec(rule)?.[1] ?? "";
-    return {
-      Alert: code(field(/^alert: (\w+)/)),
-      Severity: field(/severity: (\w+)/),
-      After: field(/^ *for: (\w+)/m),
-    };
-  });
-}
+/** Only the libraries of unstorage and Deno KV, standbys and archivers use these routes. The OpenAPI document has them. */
+const protocolRoute = /^POST \/$|^\w+ \/(?:v1\/unstorage|deno|v2|v1\/log)(?:\/|$)/;
 
 export const declaredRows: RowSources = {
   routes: () =>
-    servedOperations.map(({ route, summary }) => ({
-      Route: code(route),
-      Meaning: markdownOf(summary),
-    })),
+    servedOperations
+      .filter(({ route }) => !protocolRoute.test(route))
+      .map(({ route, summary }) => ({
+        Route: code(route),
+        Meaning: markdownOf(summary),
+      })),
   errors: () =>
     failureCodes.map((name) => ({
       Code: code(name),
@@ -235,5 +228,4 @@ export const declaredRows: RowSources = {
   limits: fixedLimitRows,
   "settable limits": settableLimitRows,
   metrics: metricRows,
-  alerts: alertRows,
 };

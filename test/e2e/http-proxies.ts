@@ -1,4 +1,4 @@
-/** A real HAProxy or nginx with its example of the manual, in which only the addresses and the paths are replaced. */
+/** A real HAProxy or nginx with its file of `deploy`, in which only the addresses and the paths are replaced. */
 
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -6,7 +6,6 @@ import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { codeBlocks } from "../style/manual.ts";
 import { formationMs, stopMs } from "./cluster.ts";
 import { root } from "./executable.ts";
 import { freePorts } from "./ports.ts";
@@ -59,7 +58,8 @@ export async function startProxy(scope: Scope, options: ProxyOptions): Promise<n
   const { name, program, tls, upstream } = options;
   const [port = 0] = await freePorts(1);
   const directory = scope.temporaryDirectory();
-  const [example = ""] = codeBlocks(deploymentPage, name);
+  const file = { haproxy: "deploy/haproxy.cfg", nginx: "deploy/nginx.conf" }[name];
+  const example = readFileSync(join(root, file), "utf8");
   const block = example
     .replaceAll(/10\.0\.0\.(\d):8001/g, (_, id: string) => `127.0.0.1:${upstream[Number(id) - 1]}`)
     .replace(/(listen|bind) :?443/, `$1 127.0.0.1:${port}`)

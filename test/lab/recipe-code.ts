@@ -1,4 +1,4 @@
-/** Loads the recipes of the manual, so that tests run the code of the page. */
+/** Loads the recipes of the manual, so that tests run the code that users copy. */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

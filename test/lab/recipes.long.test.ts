@@ -1,4 +1,4 @@
-/** The recipes of `docs/use/redis.md` under races and faults. The tests run the code of the page. */
+/** `examples/redis-recipes.mjs` under races and faults. */
 
 import { EventEmitter } from "node:events";
 import { test } from "uvu";
@@ -6,7 +6,7 @@ import * as assert from "uvu/assert";
 import { json, KvError, type Client } from "../../client/client.ts";
 import { simulate, type Lab } from "../../lab/simulate.ts";
 import { scopedTest } from "../e2e/scope.ts";
-import { codeBlocks, pageAt } from "../style/manual.ts";
+import { pageAt } from "../style/manual.ts";
 import { loadRecipes } from "./recipe-code.ts";
 
 interface Recipes {
@@ -20,7 +20,7 @@ interface Recipes {
   readonly subscribe: (channel: string) => Promise<AsyncIterable<{ text(): string }>>;
 }
 
-const programs = codeBlocks(pageAt("docs/use/redis.md").text, "ts");
+const programs = [pageAt("examples/redis-recipes.mjs").text];
 
 type RecipeStory = (lab: Lab, on: (kv: Client) => Recipes) => Promise<void>;
 

@@ -150,11 +150,4 @@ test("the manual lists every top folder of the source, and every layer of the se
   );
 });
 
-test("the declaration that the manual shows is that of the source", () => {
-  const { text = "" } = pages.find(({ path }) => path === "docs/internals/architecture.md") ?? {};
-  const [, shown = "missing"] = /## Add a feature[^]*?```typescript\n([^]*?)```/.exec(text) ?? [];
-  const source = codeFiles().find(({ path }) => path === "test/e2e/new-domain/domain.ts");
-  assert.ok(source?.text.includes(shown), shown);
-});
-
 test.run();

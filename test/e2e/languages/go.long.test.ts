@@ -7,14 +7,16 @@ import * as assert from "uvu/assert";
 import { lacksProgram } from "../../harness/skipped.ts";
 import { mustRun } from "../package.ts";
 import { scenario, shared } from "../scope.ts";
-import { commandSucceeds, languageExample, startLoneNode } from "./scene.ts";
+import { pageAt } from "../../style/manual.ts";
+import { aimedExample, commandSucceeds, startLoneNode } from "./scene.ts";
 
 const name = "the manual's program in Go prints what it says";
 
 if (commandSucceeds("go", "version")) {
   // A first build also compiles the standard library, which may take longer than a test may.
   const built = shared(async (scope) => {
-    const { code, output } = languageExample("Go", "go", await startLoneNode(scope));
+    const { text } = pageAt("examples/greeting.go");
+    const { code, output } = aimedExample(text, await startLoneNode(scope));
     const directory = scope.temporaryDirectory();
     writeFileSync(join(directory, "main.go"), code);
     await mustRun(scope, directory, ["env", "CGO_ENABLED=0", "go", "build", "main.go"]);

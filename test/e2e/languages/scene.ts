@@ -19,11 +19,16 @@ export async function startLoneNode(scope: Scope): Promise<ClusterNode> {
   return (await Cluster.start(scope, { size: 1 })).node(1);
 }
 
-/** The code block under a heading, with the address of `node`, and the output that its comments promise. */
+/** The code block under a heading, as `aimedExample` returns it. */
 export function languageExample(heading: string, language: string, node: ClusterNode) {
   const section = page.split("\n## ").find((text) => text.startsWith(`${heading}\n`)) ?? "";
   const [code] = codeBlocks(section, language);
   assert.ok(code, `"${heading}" has a block in ${language}`);
+  return aimedExample(code, node);
+}
+
+/** The code with the address of `node`, and the output that its comments promise. */
+export function aimedExample(code: string, node: ClusterNode) {
   const comments = code.matchAll(/(?:print|Println|console\.log)\(.* (?:#|\/\/) (.*)$/gm);
   const output = Array.from(comments, ([, line]) => `${line}\n`).join("");
   return { code: aimed(code, [node]), output };

@@ -1,4 +1,4 @@
-/** Counts visits under a name. The page on the architecture shows this domain, and `new-domain.long.test.ts` adds it to a copy of kv. */
+/** Counts visits under a name. The page on the architecture names this domain, and `new-domain.long.test.ts` adds it to a copy of kv. */
 
 import { writtenKind } from "../../../server/api/operations/answer-kinds.ts";
 import { operation } from "../../../server/api/operations/command.ts";
