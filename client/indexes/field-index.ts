@@ -10,7 +10,7 @@
  *   1. The compiler checks the fields and the values (`field-types.ts`).
  *   2. The call turns its selection into parameters at once (`index-parameters.ts`).
  *      With a schema, an equality may have several spellings (`spellings.ts`), whose pages are merged (`merged-pages.ts`).
- *      The defaults of its fields join the query (`index-defaults.ts`).
+ *      The defaults of its fields join the query (`index-defaults.ts`, `hidden-defaults.ts`).
  *   3. It waits for the client's earlier writes under the prefix, and reads pages as a listing of keys does (`keys/listing.ts`).
  *   4. It skips the keys that it has yielded before (`repeated-keys.ts`).
  *   5. A *view* turns each entry into an item: a typed entry, or the state of an object.
@@ -51,6 +51,7 @@ import { pause } from "../values/time.ts";
 import type { Defaults } from "../wire/query.ts";
 import type { FieldValue, IndexSelection } from "./field-types.ts";
 import { firstLiveRow } from "./first-row.ts";
+import type { HiddenDefaults } from "./hidden-defaults.ts";
 import {
   checkStoredElements,
   entriesWithDefaults,
@@ -156,6 +157,7 @@ interface ClientDefinition extends IndexDefinition, UnfitFields {
   readonly speller?: Speller | undefined;
   /** The defaults that the schema gives these fields. */
   readonly defaults?: (() => Defaults) | undefined;
+  readonly hidden?: HiddenDefaults | undefined;
 }
 
 /** Null leaves the entry out. */
@@ -486,8 +488,10 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
 
   #source(query: GivenQuery): ListSource {
     const [source, defaults] = [this.#storedSource(query), this.#definition.defaults?.() ?? {}];
-    if (!hasDefaults(defaults)) return source;
-    return { ...source, read: readWithDefaults(this.#port.read, defaults) };
+    const { read } = this.#port;
+    const declared = hasDefaults(defaults) ? readWithDefaults(read, defaults) : read;
+    const checked = this.#definition.hidden?.readOf(this.#port, declared) ?? declared;
+    return checked === read ? source : { ...source, read: checked };
   }
 
   /** Selects by the stored values, in which a missing field is null. */

@@ -49,7 +49,8 @@ export function shownAt(json: unknown, field: string, defaults: Defaults): Field
   } catch (error) {
     if (!(error instanceof UnknownDefault)) throw error;
     const advice = `call migrateAll(${JSON.stringify([field])}) on the store`;
-    throw new KvError("conflict", `${error.message}; ${advice}`, { field: "unknownDefaults" });
+    const detail = `a value lacks the field \`${error.field}\`, whose default is unknown; ${advice}`;
+    throw new KvError("conflict", detail, { field: "unknownDefaults" });
   }
 }
 

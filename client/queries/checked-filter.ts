@@ -22,6 +22,8 @@ export interface FieldTest {
   readonly name: Exclude<GivenTest["name"], "equals" | "not" | "notIn" | "isNotNull">;
   readonly values: readonly Value[];
   readonly mode: "insensitive" | undefined;
+  /** Whether one of `values` was given as a `Date`. */
+  readonly hasDate?: boolean;
 }
 
 /** `NOT` means that not all parts hold. */
@@ -51,7 +53,8 @@ export function checkedFilter(given: unknown, nesting: Nesting = []): CheckedFil
     if (isConnective(name)) return groupOf(name, part, nesting);
     if (isOperator(part)) return part[testsKey].flatMap((test) => testsOf(name, test, nesting));
     const values = [valueOf(part, name)];
-    if (nesting.length === 0) return [{ field: name, name: "in", values, mode: undefined }];
+    if (nesting.length === 0)
+      return [{ field: name, name: "in", values, mode: undefined, hasDate: isDate(part) }];
     const reason = "so that a request body cannot act as a filter";
     throw rejection(`${subject} takes only operators, ${reason}; use op.equals for \`${name}\``);
   });
@@ -97,7 +100,8 @@ function testsOf(field: string, test: GivenTest, nesting: Nesting): CheckedFilte
   if (name === "not") return negated("equals");
   if (name === "notIn") return negated("in");
   const values = name === "in" ? listOf(operand, field) : [valueOf(operand, field)];
-  return [{ field, name: name === "equals" ? "in" : name, values, mode: modeIn(options) }];
+  const [mode, hasDate] = [modeIn(options), [operand].flat().some(isDate)];
+  return [{ field, name: name === "equals" ? "in" : name, values, mode, hasDate }];
 }
 
 function listOf(given: unknown, field: string): Value[] {

@@ -15,8 +15,10 @@ import { partsOfSchema } from "../values/schema-parts.ts";
 import { isSchema, type StandardSchema } from "../values/schema.ts";
 import { keyField, type Defaults } from "../wire/query.ts";
 
-/** The parent of the field cannot be inspected, or is a union whose branches disagree. */
+/** The parent of the field cannot be inspected. */
 const opaque = Symbol("opaque");
+/** A branch of a union has a default, and another branch has another default or no default. */
+const disputed = Symbol("disputed");
 /** The schema has a default, but it is no constant. */
 const varying = Symbol("varying");
 
@@ -28,7 +30,7 @@ interface Level {
   readonly path: string;
   /** The names below this level. */
   readonly rest: readonly string[];
-  absences: readonly Absence[] | typeof opaque | typeof varying;
+  absences: readonly Absence[] | typeof opaque | typeof disputed | typeof varying;
 }
 
 export class FieldDefaults {
@@ -42,16 +44,17 @@ export class FieldDefaults {
     this.#schema = isPlain ? undefined : isSchema(made?.schema) ? made.schema : null;
   }
 
-  /** With `onlyDeclared`, a field counts only if the schema is known to give it a default. */
-  of(fields: Iterable<string>, { onlyDeclared = false } = {}): Defaults {
+  /** With `hidden`, only these fields count as having a default that a union, a pipe or a function hides. */
+  of(fields: Iterable<string>, { hidden }: { readonly hidden?: readonly string[] } = {}): Defaults {
     const [defaults, unknown] = [new Map<string, unknown>(), new Set<string>()];
     for (const field of fields) {
       for (const level of this.#levelsOf(field)) {
         const value = defaultAt(level);
         // No query can tell an empty array from a missing array.
         const isEmpty = value === undefined || (Array.isArray(value) && value.length === 0);
-        if (isEmpty || (value === opaque && onlyDeclared)) continue;
-        if (value === opaque || value === varying) unknown.add(level.path);
+        const isHidden = value === opaque || value === disputed;
+        if (isEmpty || (isHidden && hidden?.includes(field) === false)) continue;
+        if (isHidden || value === varying) unknown.add(level.path);
         else defaults.set(level.path, merged(defaults.get(level.path), value));
       }
     }
@@ -60,6 +63,12 @@ export class FieldDefaults {
       ...(defaults.size > 0 && { defaults: Object.fromEntries(defaults) }),
       ...(unknown.size > 0 && { unknownDefaults: [...unknown] }),
     };
+  }
+
+  /** Whether the schema hides a default of the field, or may hide one. */
+  hidingOf(field: string): "default" | "unknown" | undefined {
+    const values = this.#levelsOf(field).map(defaultAt);
+    return values.includes(disputed) ? "default" : values.includes(opaque) ? "unknown" : undefined;
   }
 
   #levelsOf(field: string): Level[] {
@@ -139,7 +148,7 @@ function defaultAt(level: Level): unknown {
   const [first, ...others] = [...absences, ...absences].map((read) => pruned(read(), rest));
   if (first !== varying && !isRecent(first) && others.every((each) => isAlike(first, each)))
     return first ?? undefined;
-  return (level.absences = absences.length > 1 ? opaque : varying);
+  return (level.absences = absences.length > 1 ? disputed : varying);
 }
 
 /** Keeps only the part at `path`. A missing part is null, because Zod fills no defaults into the default of a parent. */

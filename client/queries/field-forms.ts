@@ -7,16 +7,20 @@
  *   unordered   Only equalities work.
  *
  * If a function takes part in reading the field, a fixed list of trial values decides the kind.
+ *
+ * Older values may have a type that a read converts, as "5" for `z.coerce.number()`. No translation finds them all, so the query
+ * names the other types, and the nodes reject it if they meet such a value.
  */
 
 import { isSpellingOf, storedFormOf, type Probe } from "../indexes/spellings.ts";
 import { attempt } from "../values/attempt.ts";
 import { badArgument, type KvError } from "../values/error.ts";
 import { contentOf } from "../values/parts.ts";
+import { readTypesOf } from "../values/read-types.ts";
 import { isDateText } from "../values/respelling.ts";
 import { partsOfSchema, type SchemaParts } from "../values/schema-parts.ts";
 import { checkOf, type StandardSchema } from "../values/schema.ts";
-import { compareScalars, type Scalar } from "../wire/query.ts";
+import { compareScalars, type Scalar, type StoredType } from "../wire/query.ts";
 import type { Value } from "./checked-filter.ts";
 
 export type Bound = "lt" | "lte" | "gt" | "gte";
@@ -44,6 +48,10 @@ export class FieldForm {
   readonly #probes: readonly Probe[];
   readonly #kind: "plain" | "ordered" | "unordered";
   readonly #fallback: Fallback | undefined;
+  /** The stored types that a read converts. */
+  readonly #converted: readonly StoredType[];
+  /** The form in which a put stores an instant: as `toISOString` does, as one other text, or as the program has spelled it. */
+  readonly #instants: "iso" | "other" | "any" | "unknown";
 
   constructor({ field, schemas, probes }: FieldSource) {
     this.#field = field;
@@ -57,6 +65,29 @@ export class FieldForm {
     const declared = parts?.find(({ fallsBack }) => fallsBack)?.fallsBack;
     const of = declared ?? (kinds.length > 0 && fillsNull(schemas, probes) ? "null" : undefined);
     this.#fallback = of && { of, value: probes[0]?.read(of === "null" ? null : { "": [] }) };
+    const types = schemas?.length ? readTypesOf(schemas) : null;
+    const kindsRead = types?.map((each) => each.kind);
+    const coerces = parts?.some((each) => each.coerces) === true;
+    this.#converted = [
+      ...(coerces || kinds.length > 0 ? convertedTypes(probes, this.#fallback) : []),
+      ...(coerces && kinds.length === 0 && kindsRead ? coercedTypes(kindsRead) : []),
+    ];
+    this.#instants = instantsOf(probes, kindsRead);
+  }
+
+  /** The types that the nodes can compare. Undefined if they can compare all types. */
+  storedTypes(hasDate: boolean): StoredType[] | undefined {
+    if (hasDate && this.#instants === "any") {
+      const advice = `read it with z.coerce.date() and call migrateAll(${JSON.stringify([this.#field])}), or give a text if all stored texts have one form`;
+      const detail = `\`${this.#field}\` is a text that can spell an instant in several ways, so a Date would match the wrong values; ${advice}`;
+      throw badArgument(detail, "where");
+    }
+    const isUnknownDate = hasDate && this.#instants === "unknown" && this.#kind === "plain";
+    const needsInstants = isUnknownDate || this.#instants === "iso";
+    const excluded = [...this.#converted, ...(isUnknownDate ? ["number"] : [])];
+    if (!needsInstants && excluded.length === 0) return undefined;
+    const all = ["null", "boolean", "number", needsInstants ? "instant" : "string"] as const;
+    return all.filter((type) => !excluded.includes(type));
   }
 
   /** The stored values that a read shows as `given`. */
@@ -80,7 +111,7 @@ export class FieldForm {
     this.checkOrder();
     const [probe] = this.#probes;
     if (probe === undefined) return [name, given];
-    if (this.#kind === "plain") {
+    if (this.#kind === "plain" && !(this.#instants === "other" && isDateText(given))) {
       // As text, an instant with a zone or without milliseconds sorts at the wrong place.
       const form = isDateText(given) ? storedFormOf(probe, given) : undefined;
       return [name, isDateText(form) ? form : given];
@@ -140,7 +171,7 @@ function fillsNull(schemas: FieldSource["schemas"], [probe]: readonly Probe[]): 
 }
 
 const isValue = (json: unknown): json is Value =>
-  typeof json === "string" || typeof json === "boolean" || typeof json === "number";
+  typeof json === "string" || typeof json === "boolean" || Number.isFinite(json);
 
 /** They differ in sign, length, letter case, day, month and year, so that a text form of a number or a date loses their order. */
 const trialValues: readonly Value[] = [
@@ -151,6 +182,43 @@ const trialValues: readonly Value[] = [
     (day) => `${day}T00:00:00.000Z`,
   ),
 ];
+
+const typeOf = (json: unknown) => (json === null ? "null" : typeof json) as StoredType;
+
+/** The stored types that a put of the read value would replace with another type. */
+function convertedTypes(probes: readonly Probe[], fallback: Fallback | undefined): StoredType[] {
+  const isConverted = (probe: Probe, stored: Scalar): boolean => {
+    const shown = probe.read(stored);
+    if (!(isValue(shown) || typeof shown === "bigint") || shown === fallback?.value) return false;
+    const form = storedFormOf(probe, shown);
+    return isValue(form) && typeOf(form) !== typeOf(stored);
+  };
+  const converted = [null, "true", "false", ...trialValues].filter((stored) =>
+    probes.some((probe) => isConverted(probe, stored)),
+  );
+  return [...new Set(converted.map(typeOf))];
+}
+
+/** The types that a coercion to `kinds` converts. It needs no trial values, because the limits of a field may reject them all. */
+function coercedTypes(kinds: readonly string[]): StoredType[] {
+  const stored = new Set(kinds.map((kind) => (kind === "date" ? "string" : kind)));
+  return (["number", "string"] as const).filter((type) => !stored.has(type));
+}
+
+const trialInstant = "2027-01-30T00:00:00.000Z";
+const otherSpellings = ["2027-01-30T00:00:00Z", "2027-01-30T02:00:00.000+02:00", "2027-01-30"];
+
+function instantsOf(probes: readonly Probe[], kinds: readonly string[] | undefined) {
+  const forms = probes.map((probe) => storedFormOf(probe, trialInstant));
+  const shown = probes.flatMap((probe) => otherSpellings.map((text) => probe.read(text)));
+  const isText = kinds?.includes("string") === true;
+  if (forms.some((form) => isDateText(form) && form !== trialInstant)) return "other";
+  const keepsSpelling = otherSpellings.some((text) => shown.includes(text));
+  if (isText && keepsSpelling) return "any";
+  if (isText || keepsSpelling) return "unknown";
+  const isIso = forms.length > 0 && forms.every((form) => form === trialInstant);
+  return isIso && (kinds?.includes("date") ?? shown.includes(trialInstant)) ? "iso" : "unknown";
+}
 
 function kindOf(probe: Probe): "plain" | "ordered" | "unordered" {
   const written = trialValues.map((value) => storedFormOf(probe, value));

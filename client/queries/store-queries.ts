@@ -6,10 +6,10 @@
  * The steps of a query:
  *
  *   1. The compiler checks the fields, the values and the operators (`filters/query-types.ts`).
- *   2. The call checks and copies its filter at once (`checked-filter.ts`).
+ *   2. The call checks and copies its filter at once (`checked-filter.ts`), and compares it with the schema (`field-fit.ts`).
  *   3. Each value gets its stored forms (`wire-filter.ts`, `field-forms.ts`). If the schema of a field cannot be inspected, the
  *      first query of that field fetches a stored value as a sample.
- *   4. The defaults of the named fields join the query (`field-defaults.ts`).
+ *   4. The defaults and the stored types of the named fields join the query (`field-defaults.ts`).
  *   5. It waits for the client's earlier writes under the prefix, and sends the request (`keys/send-query.ts`).
  */
 
@@ -28,12 +28,20 @@ import { hasFields, isPlain } from "../values/parts.ts";
 import { schemasAt } from "../values/schema-parts.ts";
 import { isSchema } from "../values/schema.ts";
 import { BadQuery, keyField, parseQuery } from "../wire/query.ts";
-import type { JsonObject, Order, QueryResponse, Total, WireQuery } from "../wire/query.ts";
-import { checkedFilter } from "./checked-filter.ts";
+import type {
+  JsonObject,
+  Order,
+  QueryResponse,
+  StoredType,
+  Total,
+  WireQuery,
+} from "../wire/query.ts";
+import { checkedFilter, type FieldTest } from "./checked-filter.ts";
 import { FieldDefaults, fieldsMax } from "./field-defaults.ts";
+import { comparedField, FieldFit } from "./field-fit.ts";
 import { FieldForm, formError } from "./field-forms.ts";
 import type { FoundPage } from "../filters/query-types.ts";
-import { fieldsIn, wireFilter, type FormSource } from "./wire-filter.ts";
+import { testsIn, wireFilter, type FormSource } from "./wire-filter.ts";
 
 /** The method of a typed store that returns its queries. */
 export const queriesOfStore: unique symbol = Symbol.for("kv.queriesOfStore");
@@ -66,6 +74,7 @@ export class StoreQueries<Item> {
   /** Undefined for `json()` without a schema, which stores all values as they are given. */
   readonly #conversion: Conversion<unknown> | undefined;
   readonly #forms = new Map<string, FieldForm>();
+  readonly #fit = new FieldFit((field) => (this.#conversion ? this.#schemasOf(field) : null));
 
   constructor(store: Store<Item>) {
     const made = jsonArgumentsOf(store.codec);
@@ -129,18 +138,29 @@ export class StoreQueries<Item> {
         `a query needs JSON, but the store has ${contentType}; use json()`,
         "codec",
       );
-    const where = await wireFilter(filters, this.#formSource(read));
     const { orderBy = [], totals = {} } = paging;
+    const tests = filters.flatMap(testsIn);
+    for (const test of tests) this.#fit.checkTest(test);
+    for (const { field } of orderBy) this.#fit.checkOrder(field, "orderBy");
+    if (totals.by !== undefined) this.#fit.checkOrder(totals.by, "by");
+    if (totals.sum !== undefined) this.#fit.checkSum(totals.sum);
+    // A field without a sample has no lasting form, and each search for a sample is a request.
+    const forms = new Map<string, Promise<FieldForm>>();
+    const formOf = (field: string): Promise<FieldForm> =>
+      forms.get(field) ?? (forms.set(field, this.#formOf(field, read)).get(field) as never);
+    const where = await wireFilter(filters, this.#formSource(formOf, read));
     const sorted = [...orderBy, ...(totals.by === undefined ? [] : [{ field: totals.by }])];
     const summed = totals.sum === undefined ? [] : [totals.sum];
     for (const order of sorted) {
-      const form = await this.#formOf(order.field, read);
+      const form = await formOf(order.field);
       if ("mode" in order && order.mode !== undefined) form.checkPlain();
       else form.checkOrder();
     }
-    for (const field of summed) (await this.#formOf(field, read)).checkPlain();
-    const fields = [...filters.flatMap(fieldsIn), ...sorted.map(({ field }) => field), ...summed];
-    return checked({ ...paging, where, ...this.defaults.of(new Set(fields)) });
+    for (const field of summed) (await formOf(field)).checkPlain();
+    const defaults = this.defaults.of(
+      new Set([...[...tests, ...sorted].map(({ field }) => field), ...summed]),
+    );
+    return checked({ ...paging, where, ...defaults, ...(await storedTypesOf(forms, tests)) });
   }
 
   async ask(query: WireQuery, read: RecencyOptions): Promise<QueryResponse<JsonEntry>> {
@@ -161,11 +181,11 @@ export class StoreQueries<Item> {
     return this.#store.itemOf(entryOfJson(row)) as Item & object;
   }
 
-  #formSource(read: RecencyOptions): FormSource {
+  #formSource(formOf: FormSource["formOf"], read: RecencyOptions): FormSource {
     return {
-      formOf: (field) => this.#formOf(field, read),
+      formOf,
       spellingsOf: async (field, value) => {
-        const form = await this.#formOf(field, read);
+        const form = await formOf(field);
         // The other fields of one sample may reject the value.
         const needsSample = this.#forms.has(field) && this.#schemasOf(field) === null;
         if (!needsSample) return form.spellingsOf(value);
@@ -224,6 +244,19 @@ export class StoreQueries<Item> {
   }
 }
 
+async function storedTypesOf(
+  forms: ReadonlyMap<string, Promise<FieldForm>>,
+  tests: readonly FieldTest[],
+): Promise<Pick<WireQuery, "storedTypes">> {
+  const dated = new Set(tests.filter(({ hasDate }) => hasDate).map(comparedField));
+  const found: [string, StoredType[]][] = [];
+  for (const [field, form] of forms) {
+    const types = field === keyField ? undefined : (await form).storedTypes(dated.has(field));
+    if (types !== undefined) found.push([field, types]);
+  }
+  return found.length > 0 ? { storedTypes: Object.fromEntries(found) } : {};
+}
+
 function checked(query: object): WireQuery {
   try {
     return parseQuery(query);
@@ -236,8 +269,11 @@ function ordersOf(given: unknown = []): Order[] {
   return Array.from(Array.isArray(given) ? given : [given]).flatMap((each: unknown) => {
     if (!hasFields(each) || !isPlain(each))
       throw badArgument('`orderBy` takes objects such as { due: "asc" }', "orderBy");
-    return Object.entries(each).map(
-      ([field, sort]) => ({ ...(hasFields(sort) ? sort : { sort }), field }) as Order,
-    );
+    return Object.entries(each).map(([field, sort]) => {
+      const order: Partial<Order> = hasFields(sort) ? sort : { sort: sort as Order["sort"] };
+      if (order.sort === "asc" || order.sort === "desc") return { ...order, field } as Order;
+      const detail = `\`${field}\` in \`orderBy\` takes "asc", "desc" or { sort }; set it, or leave the field out`;
+      throw badArgument(detail, "orderBy");
+    });
   });
 }

@@ -42,8 +42,7 @@ export class StoredRows {
       return isJsonObject(json) ? read(json, key.slice(this.#prefix.length)) : undefined;
     } catch (error) {
       if (!(error instanceof UnknownDefault)) throw error;
-      const detail = `${error.message}; store that field in ${JSON.stringify(key)}`;
-      throw new KvError("conflict", detail, { field: "unknownDefaults", key });
+      throw new KvError("conflict", error.detailFor(key), { field: error.reason, key });
     }
   }
 }

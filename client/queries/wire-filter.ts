@@ -2,6 +2,7 @@
 
 import { isJsonObject, queryLimits, type JsonObject, type Scalar } from "../wire/query.ts";
 import type { CheckedFilter, FieldTest, Value } from "./checked-filter.ts";
+import { comparedField } from "./field-fit.ts";
 import type { FieldForm } from "./field-forms.ts";
 
 export interface FormSource {
@@ -13,8 +14,8 @@ export interface FormSource {
 /** A field or a connective, and its test. */
 type Part = readonly [name: string, test: unknown];
 
-export const fieldsIn = (filter: CheckedFilter): string[] =>
-  "field" in filter ? [filter.field] : filter.parts.flatMap(fieldsIn);
+export const testsIn = (filter: CheckedFilter): FieldTest[] =>
+  "field" in filter ? [filter] : filter.parts.flatMap(testsIn);
 
 /** All of `filters` must hold. The tests of a field share one object where they can, as the two bounds of a range do. */
 export async function wireFilter(
@@ -52,8 +53,9 @@ async function partOf(filter: CheckedFilter, source: FormSource): Promise<Part> 
   return isOfField ? [only[0], { not: only[1] }] : ["NOT", [inner]];
 }
 
-async function testOf({ field, name, values, mode }: FieldTest, source: FormSource): Promise<Part> {
-  const compared = name === "has" && !field.includes("[]") ? `${field}[]` : field;
+async function testOf(given: FieldTest, source: FormSource): Promise<Part> {
+  const { field, name, values, mode } = given;
+  const compared = comparedField(given);
   const form = await source.formOf(compared);
   const [value = ""] = values;
   if (name === "isNull") {

@@ -1,4 +1,4 @@
-/** The options of Redis and BullMQ that have another name here. Only messages use this table. */
+/** The options of Redis, BullMQ and Prisma that have another name here. Only messages use this table. */
 
 /** By the foreign name in lower case: the option of this library, and how to use it. */
 const ownOptions = new Map<string, readonly [name: string, usage?: string]>([
@@ -13,6 +13,8 @@ const ownOptions = new Map<string, readonly [name: string, usage?: string]>([
   ["offset", ["after", "`after` with the last key of the page before"]],
   ["cursor", ["after", "`after` with the last key of the page before"]],
   ["count", ["limit"]],
+  ["take", ["limit"]],
+  ["skip", ["cursor", "`cursor` with the cursor of the page before"]],
   ["match", ["prefix", "`prefix`, without wildcards"]],
   ["jobid", ["id"]],
   ["attempts", ["retry"]],

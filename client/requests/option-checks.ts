@@ -89,6 +89,10 @@ function adviceFor(method: CheckedMethod, unknownName = ""): string {
     return `the key gets no date, so use \`ttl\`, or \`touch\` with a Date; ${all}`;
   const meant = ownOptionFor(unknownName, names);
   if (meant !== undefined) return `use ${meant}; ${all}`;
+  if (method === "count" && unknownName !== "")
+    return `${all}; a typed store counts by fields with \`where\``;
+  if (names.includes("where") && unknownName !== "")
+    return `${all}; the test of a field belongs in \`where\``;
   if (method === "jobs.schedule" && namesOf("the times of jobs.schedule").includes(unknownName))
     return `it belongs in the second argument, with the times; ${all}`;
   // BullMQ takes the name of a job first, and then its data.

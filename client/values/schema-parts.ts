@@ -18,6 +18,8 @@ export interface SchemaParts {
   readonly rewrites?: boolean | undefined;
   /** Whether a function of the program or a codec takes part in reading the value. */
   readonly converts?: boolean | undefined;
+  /** Whether it turns a value of any type into its own type, as `z.coerce` does. */
+  readonly coerces?: boolean | undefined;
   /** The stored values in whose place a read shows a fallback. */
   readonly fallsBack?: "invalid" | "null" | undefined;
   /** Whether the schema takes any fields, and adds none, as a record does. */
@@ -44,6 +46,7 @@ const shownDefault = (schema: StandardSchema, given: unknown): unknown =>
 
 interface ZodDefinition {
   readonly type: string;
+  readonly coerce?: boolean;
   readonly valueType?: StandardSchema;
   readonly keyType?: { readonly _zod: { readonly values?: unknown } };
   readonly shape?: SchemaParts["fields"];
@@ -55,7 +58,10 @@ interface ZodDefinition {
   readonly checks?: readonly { readonly _zod: { readonly def: { readonly check: string } } }[];
 }
 
-interface Zod3Definition extends Pick<ZodDefinition, "options" | "innerType" | "valueType"> {
+interface Zod3Definition extends Pick<
+  ZodDefinition,
+  "options" | "innerType" | "valueType" | "coerce"
+> {
   readonly typeName: string;
   readonly shape?: () => SchemaParts["fields"];
   readonly unknownKeys?: string;
@@ -85,6 +91,7 @@ function partsOfZod(schema: ZodSchema): SchemaParts {
     options: inner ? [inner] : options,
     rewrites,
     converts: type === "pipe" || type === "transform",
+    coerces: schema._zod.def.coerce,
     fallsBack: type === "catch" ? "invalid" : undefined,
     // A record with an enum as its key has all these keys.
     addsNoFields: openTypes.has(type) && schema._zod.def.keyType?._zod.values === undefined,
@@ -104,6 +111,7 @@ function partsOfZod3(definition: Zod3Definition): SchemaParts {
     isScalar: scalarTypes.has(type3),
     options: inner ? [inner] : options,
     converts: type3 === "pipeline" || (type3 === "effects" && inner === undefined),
+    coerces: definition.coerce,
     fallsBack: type3 === "catch" ? "invalid" : undefined,
     addsNoFields: openTypes.has(type3),
     otherField: () => definition.valueType ?? (catchall as StandardSchema | undefined),

@@ -48,7 +48,13 @@ export interface Defaults {
   readonly defaults?: JsonObject | undefined;
   /** The fields whose default the caller cannot tell. The query fails if its result depends on such a default. */
   readonly unknownDefaults?: readonly string[] | undefined;
+  /** For the fields in which a read converts other types. The query fails if its result depends on a value or an element of another type. */
+  readonly storedTypes?: Readonly<Record<string, readonly StoredType[]>> | undefined;
 }
+
+/** An `instant` is a text as `toISOString` returns it. */
+export const storedTypeNames = ["null", "boolean", "number", "string", "instant"] as const;
+export type StoredType = (typeof storedTypeNames)[number];
 
 export interface WireQuery extends Defaults {
   readonly where?: JsonObject | undefined;
@@ -97,15 +103,27 @@ export interface QueryResponse<Row = object> {
 
 export class BadQuery extends Error {}
 
-/** The result for a row depends on one of `unknownDefaults`. */
+/** The result for a row depends on one of `unknownDefaults`, or on a value that is outside of its `storedTypes`. */
 export class UnknownDefault extends Error {
   readonly field: string;
+  readonly reason: Reason;
 
-  constructor(field: string) {
-    super(`a value lacks the field \`${field}\`, whose default is unknown`);
+  constructor(field: string, reason: Reason = "unknownDefaults") {
+    super(`the result depends on the field \`${field}\`, which is in \`${reason}\``);
     this.field = field;
+    this.reason = reason;
+  }
+
+  /** The message for the row with this whole key. */
+  detailFor(key: string): string {
+    const [subject, field] = [`the value of ${JSON.stringify(key)}`, JSON.stringify(this.field)];
+    if (this.reason === "unknownDefaults")
+      return `${subject} lacks the field ${field}, whose default is unknown; write the field into all values, or give it a constant default`;
+    return `${subject} stores the field ${field} in another form than the query compares; call migrateAll([${field}]) on a store whose schema converts the field, as z.coerce does, or correct the value`;
   }
 }
+
+type Reason = "unknownDefaults" | "storedTypes";
 
 export const isJsonObject = (value: unknown): value is JsonObject =>
   typeof value === "object" && value !== null && !Array.isArray(value);
@@ -117,13 +135,33 @@ const quoted = (name: string): string => `\`${JSON.stringify(name.slice(0, 64)).
 
 // ------------------------------------------------------------------ fields
 
-/** The part of a value that has an unknown default. */
+/** The part of a value that has an unknown default, or that a read converts. */
 class Unknown {
   readonly field: string;
+  readonly reason: Reason;
 
-  constructor(field: string) {
+  constructor(field: string, reason: Reason = "unknownDefaults") {
     this.field = field;
+    this.reason = reason;
   }
+}
+
+const instantForm = /^(\d{4}|[+-]\d{6})-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
+
+/** Replaces a stored scalar of another type with `Unknown`. The types of `tags[]` apply to the elements of `tags`. */
+function typeGuard(field: string, storedTypes: Defaults["storedTypes"] = {}) {
+  const [ofValue, ofElement] = [field, `${field}[]`].map((name) => {
+    const types = Object.hasOwn(storedTypes, name) ? storedTypes[name] : undefined;
+    if (types === undefined) return undefined;
+    const [unknown, takesInstant] = [new Unknown(name, "storedTypes"), types.includes("instant")];
+    return (part: unknown): unknown => {
+      const type = part === null ? "null" : typeof part;
+      if (type === "object" || types.includes(type as StoredType)) return part;
+      return takesInstant && type === "string" && instantForm.test(part as string) ? part : unknown;
+    };
+  });
+  if (ofElement === undefined) return ofValue;
+  return (part: unknown) => (Array.isArray(part) ? part.map(ofElement) : (ofValue?.(part) ?? part));
 }
 
 type Reader<Part = unknown> = (row: JsonObject, key: string) => Part;
@@ -142,7 +180,8 @@ function namesOf(field: string): string[] {
 }
 
 /** A field such as `orders[].sku` gives an array. */
-function partReader(field: string, { defaults = {}, unknownDefaults = [] }: Defaults): Reader {
+function partReader(field: string, given: Defaults): Reader {
+  const { defaults = {}, unknownDefaults = [], storedTypes } = given;
   if (field === keyField) return (_, key) => key;
   const names = namesOf(field);
   return names.reduceRight<(part: unknown) => unknown>(
@@ -153,9 +192,10 @@ function partReader(field: string, { defaults = {}, unknownDefaults = [] }: Defa
       const unknown = unknownDefaults.includes(path) ? new Unknown(path) : null;
       const next =
         name === written ? inner : (part: unknown) => [part].flat().map((each) => inner(each));
+      const stored = (at === names.length - 1 && typeGuard(field, storedTypes)) || next;
       return (part) => {
         if (!isJsonObject(part)) return null;
-        return Object.hasOwn(part, name) ? next(part[name]) : (unknown ?? next(known));
+        return Object.hasOwn(part, name) ? stored(part[name]) : (unknown ?? next(known));
       };
     },
     (part) => part ?? null,
@@ -168,7 +208,7 @@ export function fieldReader(field: string, defaults: Defaults = {}): Reader<Scal
   const read = partReader(field, defaults);
   return (row, key) => {
     const part = read(row, key);
-    if (part instanceof Unknown) throw new UnknownDefault(part.field);
+    if (part instanceof Unknown) throw new UnknownDefault(part.field, part.reason);
     return scalarOf(part);
   };
 }
@@ -324,7 +364,7 @@ export function matcherOf(query: WireQuery): Reader<boolean> {
   return (row, key) => {
     const verdict = test(row, key);
     if (typeof verdict === "boolean") return verdict;
-    throw new UnknownDefault(verdict.field);
+    throw new UnknownDefault(verdict.field, verdict.reason);
   };
 }
 
@@ -408,6 +448,11 @@ const integerUpTo = (max: number) =>
 /** The fields of 64 tests and their parents fit. */
 const defaultsMax = 512;
 
+const isTypeList = (types: unknown): boolean =>
+  Array.isArray(types) &&
+  types.length <= storedTypeNames.length &&
+  types.every((type) => storedTypeNames.includes(type as StoredType));
+
 const orderChecks: Checks = {
   field: fieldName,
   sort: oneOf("asc", "desc"),
@@ -429,6 +474,13 @@ const queryChecks: Checks = {
     `an array of at most ${defaultsMax} fields`,
     (value) => Array.isArray(value) && value.length <= defaultsMax && value.every(isText),
   ],
+  storedTypes: [
+    `an object with at most ${defaultsMax} fields, each with some of ${storedTypeNames.join(", ")}`,
+    (value) =>
+      isJsonObject(value) &&
+      Object.keys(value).length <= defaultsMax &&
+      Object.values(value).every(isTypeList),
+  ],
   limit: integerUpTo(queryLimits.rows),
   cursor: ["a text", isText],
   totals: ["an object", isJsonObject],
@@ -443,8 +495,9 @@ function checkParts(given: unknown, noun: string, checks: Checks): void {
   for (const [name, value] of Object.entries(given)) {
     const check = Object.hasOwn(checks, name) ? checks[name] : undefined;
     if (check === undefined) throw new BadQuery(`${quoted(name)} is no part of ${noun}`);
-    if (value !== undefined && !check[1](value))
-      throw new BadQuery(`\`${name}\` must be ${check[0]}`);
+    if (value === undefined || check[1](value)) continue;
+    const isDigits = typeof value === "string" && check[1](Number(value));
+    throw new BadQuery(`\`${name}\` must be ${check[0]}${isDigits ? ", but is a text" : ""}`);
   }
 }
 

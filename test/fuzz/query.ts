@@ -6,6 +6,7 @@ import {
   matcherOf,
   orderOf,
   parseQuery,
+  storedTypeNames,
   UnknownDefault,
   type JsonObject,
 } from "../../client/wire/query.ts";
@@ -13,7 +14,16 @@ import type { Tape } from "./tape.ts";
 
 const fields = ["a", "b", "a.b", "a[].b", "KEY", "__proto__", "constructor", "", "a[0]", "a[]"];
 const operators = ["equals", "not", "in", "notIn", "lt", "gte", "has", "contains", "mode"];
-const parts = ["where", "orderBy", "defaults", "unknownDefaults", "limit", "totals", "cursor"];
+const parts = [
+  "where",
+  "orderBy",
+  "defaults",
+  "unknownDefaults",
+  "storedTypes",
+  "limit",
+  "totals",
+  "cursor",
+];
 const scalars = [null, true, 0, -0, 1, 2 ** 53, Infinity, "", "a", "É", "\ud800", "insensitive"];
 
 const listOn = <T>(tape: Tape, item: () => T): T[] => Array.from({ length: tape.below(4) }, item);
@@ -45,6 +55,7 @@ export function checkQuery(tape: Tape): void {
     where: filterOn(tape),
     orderBy: listOn(tape, order),
     defaults: rowOn(),
+    ...(tape.once(4) && { storedTypes: { [tape.pick(fields)]: [tape.pick(storedTypeNames)] } }),
     unknownDefaults: tape.once(4) ? [tape.pick(fields)] : [],
     ...(tape.once(4) && objectOn(tape, parts, () => jsonOn(tape, parts))),
   };

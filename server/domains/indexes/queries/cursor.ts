@@ -34,5 +34,7 @@ export function placeIn(cursor: string, query: WireQuery): Place {
   const hasForm =
     place.length === (query.orderBy?.length ?? 0) + 1 && typeof place.at(-1) === "string";
   if (stamp === stampOf(query) && hasForm && place.every(isScalar)) return place;
+  if (typeof stamp !== "number" || stamp === stampOf(query))
+    throw new BadQuery("the `cursor` is no cursor of a query; use the cursor of a page or an item");
   throw new BadQuery("the `cursor` belongs to another order; keep `orderBy` with the cursor");
 }

@@ -19,6 +19,8 @@ export function requiredTextsOf(query: WireQuery, narrowing: readonly string[]):
   for (const [field, { equals, has }] of requiredIn(query.where)) {
     const text = equals ?? has;
     if (typeof text !== "string" || field === keyField || narrowing.includes(field)) continue;
+    // A value of another type lacks the text, and must fail the query.
+    if (Object.keys(query.storedTypes ?? {}).some((name) => name.startsWith(field))) continue;
     if (texts.length < textsMax && !defaultMayHave(field, text, query))
       texts.push(encoder.encode(`"${text}"`).subarray(0, textBytesMax));
   }

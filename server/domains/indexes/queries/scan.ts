@@ -104,11 +104,8 @@ export const replacedState = staleFailure(
   "this node has replaced its data during the query; retry",
 );
 
-const lacksDefault = (key: string, { field }: UnknownDefault): Failure =>
-  conflict(
-    `the value of ${JSON.stringify(key)} lacks the field ${JSON.stringify(field)}, whose default is unknown; write the field into all values, or give it a constant default`,
-    "unknownDefaults",
-  );
+const unknowable = (key: string, doubt: UnknownDefault): Failure =>
+  conflict(doubt.detailFor(key), doubt.reason);
 
 interface RunState {
   readonly run: Run;
@@ -275,7 +272,7 @@ class Scan implements KeyFollower {
     const rest = this.#runs.find(({ left }) => !isEmpty(left))?.left;
     const page = this.#page;
     const doubted = page.items.find(({ item }) => item.doubt !== null)?.item;
-    if (doubted?.doubt) return lacksDefault(doubted.row.key, doubted.doubt);
+    if (doubted?.doubt) return unknowable(doubted.row.key, doubted.doubt);
     return (
       page.failure ?? {
         ok: true,
@@ -380,7 +377,8 @@ class Scan implements KeyFollower {
     this.#work += rowsPerSlice + (rest === null ? 0 : sliceRows);
 
     if (indexOnly && index !== null) {
-      const objects = objectsOfEntries(index, rows, hasDefaults(this.#query));
+      const needsNulls = hasDefaults(this.#query) || this.#query.storedTypes !== undefined;
+      const objects = objectsOfEntries(index, rows, needsNulls);
       if (objects === null || rows.some(({ key }) => mayBeInQueue(keyOfEntry(key)))) {
         this.#changedKeys = null;
         return { ok: true, passed: null };
@@ -467,7 +465,7 @@ class Scan implements KeyFollower {
       const part = this.#summed?.(object, name);
       this.#totals?.add(this.#by?.(object, name) ?? null, 1, typeof part === "number" ? part : 0);
     } catch (error) {
-      this.#fail(lacksDefault(key, unknownDefaultIn(error)));
+      this.#fail(unknowable(key, unknownDefaultIn(error)));
     }
   }
 
@@ -488,7 +486,7 @@ class Scan implements KeyFollower {
     try {
       place = order.placeOf(object, name);
     } catch (error) {
-      if (isMatch) this.#fail(lacksDefault(key, unknownDefaultIn(error)));
+      if (isMatch) this.#fail(unknowable(key, unknownDefaultIn(error)));
       return false;
     }
     const isOwn = run.isShared !== true || run.leads.every((lead, at) => lead === place[at]);

@@ -96,6 +96,10 @@ const queryBodyFields = {
     texts,
     "The query fails if it depends on a missing one of these fields.",
   ),
+  storedTypes: optionalField(
+    jsonObject,
+    "By field, a list of `null`, `boolean`, `number`, `string` and `instant`. The query fails if it depends on a scalar of another type.",
+  ),
   scanMax: optionalField(
     natural,
     `Maximum keys that a shard reads. Default: ${queryLimits.scanned}.`,
@@ -133,7 +137,7 @@ export const runQuery = operation({
   body: { component: "Query", fields: queryBodyFields, parse: queryInBody },
   answer: recentKind("The matches, or their totals.", responseSchema),
   errors: {
-    409: "A value lacks a field of `unknownDefaults`.",
+    409: "A value lacks a field of `unknownDefaults`, or has a type outside of `storedTypes`.",
     413: "The query reads more than `scanMax` keys, or its result is too large.",
   },
   rightKind: "read",
