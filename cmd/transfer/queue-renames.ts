@@ -160,10 +160,13 @@ export class QueueRenames {
 
   /** Null unless this is the state of a child whose parent's queue gets another name. */
   #withParentMoved(state: unknown): RecordFields | null {
-    if (!isObject(state) || !isObject(state["parent"])) return null;
-    const { queue: from } = state["parent"];
+    if (!isObject(state)) return null;
+    const field = "formerParent" in state ? "formerParent" : "parent";
+    const parent = state[field];
+    if (!isObject(parent)) return null;
+    const { queue: from } = parent;
     const queue = typeof from === "string" ? this.queue(this.#prefix + from) : from;
-    return queue === from ? null : { ...state, parent: { ...state["parent"], queue } };
+    return queue === from ? null : { ...state, [field]: { ...parent, queue } };
   }
 
   /** Null unless the record of an outgoing call has a job for a renamed queue. */

@@ -17,7 +17,7 @@ import { clocksOf } from "../store/job-surroundings.ts";
 import { cursorField, nextCursor, ofQueue, rateLimit } from "../store/fields.ts";
 import { infoOf, jobInfo, listedStates, type JobInfo } from "../store/job-info.ts";
 import { awaitJobEnd, findJob, type StoredJob } from "../store/job-lookup.ts";
-import { jobStateIn } from "../state/job-state.ts";
+import { formerParentIn, jobStateIn } from "../state/job-state.ts";
 import { linesIn } from "../state/step-pages.ts";
 import { hashOfLink } from "../state/step-records.ts";
 import { readPages, recordsIn } from "../store/stored-steps.ts";
@@ -62,7 +62,8 @@ export const getJob = operation({
     const [job = info] = told;
     const holdsUp = await heldUpBy(access, found.job);
     if (typeof holdsUp !== "number") return holdsUp;
-    const parent = await parentOf(access, found.job);
+    const named = await parentOf(access, found.job, job.id);
+    const parent = named?.id === undefined ? (job.parent ?? named) : named;
     return { ok: true, job: { ...job, holdsUp: holdsUp || undefined, parent } };
   },
 });
@@ -174,16 +175,22 @@ export const lookupOperations: readonly HttpOperation[] = [getJob, listJobsOpera
  * Finds the parent of a child. The state of the child has only the id in the keys of the parent, which may be a hash.
  * A child stays readable if its parent is not, for example without the right on that queue. The result then has no id.
  */
-async function parentOf(access: QueueAccess, child: StoredJob): Promise<JobInfo["parent"]> {
-  const { parent } = jobStateIn(child.state.value);
+async function parentOf(
+  access: QueueAccess,
+  child: StoredJob,
+  childId: string,
+): Promise<JobInfo["parent"]> {
+  const linked = jobStateIn(child.state.value).parent;
+  const parent = child.place === "failed" ? formerParentIn(child.state.value) : linked;
   if (parent === undefined) return undefined;
   const { queue } = parent;
   const pages = await readPages(access.store, queue, parent.id);
   if ("ok" in pages) return { queue };
-  // A later job may have the id of the parent, but lacks the link.
-  const link = hashOfLink(parent.link);
+  // A later job may have the id of the parent, but lacks the link and the id of the child.
+  const link = linked && hashOfLink(linked.link);
   const records = recordsIn(pages.flatMap((page) => [...linesIn(page)]));
-  if (!records.some((record) => record.link === link)) return { queue };
+  const isOwn = records.some((each) => (link ? each.link === link : each.ids?.includes(childId)));
+  if (!isOwn) return { queue };
   const found = await findJob({ ...access, queue }, parent.id);
   if (!found.ok || found.job === null) return { queue };
   const { id, uniqueId } = infoOf(found.job, parent.id, clocksOf(access.node));

@@ -56,6 +56,7 @@ import { isApartIfSuspended, laneOfJobGroup, rejoin, tokenAfterRelease } from ".
 import { jobAt, movedJob, newJob, refilledJob, type Job, type QueuedJob } from "./job-record.ts";
 import type { RecordRules } from "./job-rules.ts";
 import {
+  failedStateBytes,
   hasBegun,
   isSuspect,
   isUsedUp,
@@ -502,7 +503,9 @@ function moveJob(
   const keepsOutputs = hasFailed && rules.reopensOutputs;
   const state = keepsOutputs ? { ...to.state, outputs: job.state.outputs } : to.state;
   const past = rules.hasParts ? pastAfterMove(job, operation) : job.past;
-  const stored = { token: tokenOf(place), stateBytes: jobStateBytes(state), past };
+  const stateBytes =
+    hasFailed && rules.hasParts ? failedStateBytes(state, job.state.parent) : jobStateBytes(state);
+  const stored = { token: tokenOf(place), stateBytes, past };
   if (to.queue === job.queue) jobs.change(job, jobAt(job, { ...place, state, past }, revision));
   else {
     const content = { value: jobs.valueOf(job), contentType: job.contentType };

@@ -114,6 +114,21 @@ function parentOf({ queue, id, link, at }: JsonFields): JobParent | undefined {
   return isKey(queue) && isId && isKey(link) && isCount(at) ? { queue, id, link, at } : undefined;
 }
 
+/**
+ * A failed child no longer reports to its parent, and names it only for display. The field is no part of `JobState`, so the next
+ * change of the state drops it under the rules of all versions.
+ */
+export function failedStateBytes(state: JobState, parent: JobParent | undefined): Uint8Array {
+  const named = { ...state, formerParent: parent && { queue: parent.queue, id: parent.id } };
+  return jobStateBytes(named);
+}
+
+/** Reads the field of `failedStateBytes`. */
+export function formerParentIn(bytes: Uint8Array): Pick<JobParent, "queue" | "id"> | undefined {
+  const { queue, id } = fieldsOf(fieldsOf(decodeJson(bytes))["formerParent"]);
+  return isKey(queue) && isKey(id) ? { queue, id } : undefined;
+}
+
 function plainFields(fields: JsonFields): JobState {
   const lostLeases = countOf(fields["lostLeases"]);
   const state = lostLeases ? { ...firstFields(fields), lostLeases } : firstFields(fields);

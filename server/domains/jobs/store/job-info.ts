@@ -12,7 +12,13 @@ import {
   type JobState,
 } from "../state/job-rows.ts";
 import type { Row } from "../../../state/commands/row.ts";
-import { isWithheld, jobStateIn, keptMsOf, scheduleIn } from "../state/job-state.ts";
+import {
+  formerParentIn,
+  isWithheld,
+  jobStateIn,
+  keptMsOf,
+  scheduleIn,
+} from "../state/job-state.ts";
 import { hasDelayInGroup, waitsForGate } from "../state/job-groups.ts";
 import { reusedIdIn } from "../state/reused-ids.ts";
 import {
@@ -87,7 +93,7 @@ export const jobInfo = namedObject("JobInfo", {
   waitingSinceMs: optionalField(natural, "The wall time at which the job was suspended."),
   parent: optionalField(
     v.object({ queue: v.string(), id: v.optional(v.string()), uniqueId: v.optional(v.string()) }),
-    "Not in a listing: the job that has added this job as a child. It has no `id` if it has finished, was cancelled, or cannot be read. A child that has failed has no parent.",
+    "The job that has added this job as a child. In a listing, only a failed child has it. It has no `id` if it has finished, was cancelled, or cannot be read. A failed child keeps its `uniqueId` until a retry.",
   ),
   ...contentProperties,
   keepsResult: optionalField(
@@ -176,5 +182,7 @@ export function infoOf(job: StoredJob, idInKeys: string, clocks: JobClocks): Job
   if (failure === undefined) return job.place === "done" ? common : { ...common, state: "failed" };
   const { attempts, priority, atMs, hasLeaseEnded } = failure;
   const ending = { ...reasonIn(state, hasLeaseEnded), endedAtMs: atMs };
-  return { ...common, state: "failed", attempts, priority, ...ending };
+  const former = formerParentIn(job.state.value);
+  const parent = former && { queue: former.queue, uniqueId: former.id };
+  return { ...common, state: "failed", attempts, priority, parent, ...ending };
 }

@@ -36,6 +36,13 @@ for (const end of ["due/00000000000001-a", "job/a.done", "job/a.parent"]) {
   });
 }
 
+test("a failed child follows the queue of its former parent", () => {
+  const state = (queue: string): string =>
+    JSON.stringify({ attempt: 0, formerParent: { queue, id: "p" } });
+  const key = "c/mail/failed/due/00000000000001-a";
+  assert.is(moved(renamed(), key, state("orders"))[1], state("shop"));
+});
+
 const pageWith = (queue: string): string =>
   [
     { name: "é", at: 0, kind: "step", value: '{"queue":"mail","ids":["a"]}', nth: 0 },
