@@ -3,6 +3,7 @@
 import { queryLimits } from "../client/wire/query.ts";
 import { h, labelled, replace, textField } from "./dom.ts";
 import {
+  comparesTexts,
   operatorLabels,
   parametersOf,
   takesValue,
@@ -22,7 +23,10 @@ function choice(label: string, labels: Readonly<Record<string, string>>, chosen:
   return select;
 }
 
-function rowEditor(row: FilterRow, remove: () => void) {
+/** The shown fields, each with the type of its values. */
+export type FieldTypes = ReadonlyMap<string, string>;
+
+function rowEditor(row: FilterRow, types: () => FieldTypes, remove: () => void) {
   const field = textField("Field", { value: row.field, list: "fields" });
   const operator = choice("Operator", operatorLabels, row.operator);
   const type = choice("Type", typeLabels, row.type);
@@ -32,6 +36,17 @@ function rowEditor(row: FilterRow, remove: () => void) {
   };
   operator.addEventListener("change", adapt);
   adapt();
+  let isTypeChosen = false;
+  const preselect = (): void => {
+    if (isTypeChosen) return;
+    // The type in the address belongs to the shown result.
+    if (field.value === row.field) type.value = row.type;
+    else if (comparesTexts(operator.value)) type.value = "text";
+    else type.value = types().get(field.value) ?? "text";
+  };
+  type.addEventListener("change", () => (isTypeChosen = true));
+  field.addEventListener("input", preselect);
+  operator.addEventListener("change", preselect);
   const element = h(
     "div.tools.filter",
     { role: "group", "aria-label": "Condition" },
@@ -44,21 +59,23 @@ function rowEditor(row: FilterRow, remove: () => void) {
     type: type.value,
     value: value.disabled ? "" : value.value,
   });
-  return { element, field, typed };
+  return { element, field, typed, preselect };
 }
 
-/** Returns the form, and a function that sets the names which its fields suggest. */
+/** Returns the form, and a function that sets the fields and types which it suggests. */
 export function filterForm(
   filter: Filter,
-): readonly [element: HTMLElement, suggest: (fields: readonly string[]) => void] {
+): readonly [element: HTMLElement, suggest: (types: FieldTypes) => void] {
   const [list, names] = [h("div"), h("datalist", { id: "fields" })];
   const editors = new Set<ReturnType<typeof rowEditor>>();
+  let types: FieldTypes = new Map();
   const append = (row: FilterRow): HTMLElement => {
-    const editor = rowEditor(row, () => {
+    const remove = (): void => {
       editors.delete(editor);
       editor.element.remove();
       add.focus();
-    });
+    };
+    const editor = rowEditor(row, () => types, remove);
     editors.add(editor);
     list.append(editor.element);
     return editor.field;
@@ -84,7 +101,11 @@ export function filterForm(
     h("a.button", { href: viewAddress("keys", { prefix: filter.prefix }) }, "Show all keys"),
     labelled(scanMax),
   );
-  const suggest = (fields: readonly string[]): void =>
-    replace(names, ...fields.map((value) => h("option", { value })));
+  const suggest = (shown: FieldTypes): void => {
+    if (JSON.stringify([...shown]) === JSON.stringify([...types])) return;
+    types = shown;
+    replace(names, ...[...types.keys()].map((value) => h("option", { value })));
+    for (const { preselect } of editors) preselect();
+  };
   return [h("form", { submit }, list, buttons, names), suggest];
 }

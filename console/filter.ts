@@ -3,11 +3,12 @@
  *
  *   #keys?prefix=order/&show=values&field0=total&operator0=gt&type0=number&value0=7&sort=total&reverse=true
  *
- * The user chooses the type of each value, because `7` may be a number or a text.
+ * Each value has a type, because `7` may be a number or a text.
  */
 
 import {
   isConnective,
+  keyField,
   type JsonObject,
   type Scalar,
   type WireQuery,
@@ -71,19 +72,35 @@ export function parametersOf({ prefix, rows, sort, isReversed, scanMax }: Filter
 
 export const takesValue = (operator: string): boolean => !/^is(?:Not)?Null$/.test(operator);
 
+export const comparesTexts = (operator: string): boolean => /With$|^contains$/.test(operator);
+
+const isBoolean = (typed: string): boolean => typed === "true" || typed === "false";
+
+const isNumber = (typed: string): boolean =>
+  /^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i.test(typed) && Number.isFinite(Number(typed));
+
+/** The row with another type, if its text looks like a number or a boolean. Otherwise null. */
+export function retyped(row: FilterRow): FilterRow | null {
+  const { field, operator, type } = row;
+  if (type !== "text" || field === keyField || !takesValue(operator) || comparesTexts(operator))
+    return null;
+  const typed = row.value.trim();
+  if (isNumber(typed)) return { ...row, type: "number" };
+  return isBoolean(typed) ? { ...row, type: "boolean" } : null;
+}
+
 function valueOf({ field, operator, type, value }: FilterRow): Scalar {
   const subject = `the value for ${keyText(field)}`;
   if (type === "text") return value;
-  if (/With$|^contains$/.test(operator))
+  if (comparesTexts(operator))
     throw new Error(`${subject} must have the type Text, because its operator compares texts`);
   const typed = value.trim();
   if (type === "boolean") {
-    if (typed === "true" || typed === "false") return typed === "true";
+    if (isBoolean(typed)) return typed === "true";
     throw new Error(`${subject} has the type Boolean, so enter true or false`);
   }
   if (type !== "number") throw new Error(`choose the type of ${subject}`);
-  if (/^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i.test(typed) && Number.isFinite(Number(typed)))
-    return Number(typed);
+  if (isNumber(typed)) return Number(typed);
   throw new Error(`${subject} has the type Number, so enter a number such as 7 or -1500.25`);
 }
 

@@ -14,14 +14,21 @@ import {
   type Child,
   type LiveRow,
 } from "./dom.ts";
-import { filterForm } from "./filter-form.ts";
-import { filterIn, parametersOf, queryOf, rowText, type Filter } from "./filter.ts";
+import { filterForm, type FieldTypes } from "./filter-form.ts";
+import { filterIn, parametersOf, queryOf, retyped, rowText, type Filter } from "./filter.ts";
 import { amountText, keyText } from "./format.ts";
 import { dataPath } from "./keyspace-choice.ts";
 import { userKeysFilter } from "./object-keys.ts";
 import type { OpenView } from "./open-view.ts";
 import { pageLines, pagerOf } from "./paged-table.ts";
-import { cellText, columnsOf, objectOf, tooDeep, type Column } from "./value-columns.ts";
+import {
+  cellText,
+  columnsOf,
+  objectOf,
+  tooDeep,
+  typeOfColumn,
+  type Column,
+} from "./value-columns.ts";
 import { errorNote, note, sentence, viewAddress } from "./view.ts";
 
 const label = "Values";
@@ -79,6 +86,7 @@ export function filteredValues(view: OpenView, folder: string): HTMLElement {
     refresh(
       status,
       found && rows.length === 0 && none,
+      ...(found && rows.length === 0 && pager.element.hidden ? typeOffers(filter) : []),
       omitted > 0 && `The table omits ${amountText(omitted, "field")}. Click a key for its value.`,
     );
   };
@@ -107,6 +115,15 @@ async function pageOf(prefix: string, query: WireQuery, signal: AbortSignal): Pr
     }
   }
 }
+
+/** A link for each row whose text may be meant as a number or a boolean. */
+const typeOffers = (filter: Filter): Child[] =>
+  filter.rows.map((row, at) => {
+    const other = retyped(row);
+    if (other === null) return null;
+    const href = addressOf({ ...filter, rows: filter.rows.with(at, other) });
+    return h("p", h("a", { href }, `Try: ${rowText(other)}`));
+  });
 
 function narrowNote(filter: Filter, granted: readonly string[]): HTMLElement {
   const links = granted.flatMap((prefix) => [
@@ -151,7 +168,7 @@ function columnHead(filter: Filter, text: string, field: string | null): HTMLEle
 function valueTable(
   filter: Filter,
   folder: string,
-  suggest: (fields: readonly string[]) => void,
+  suggest: (types: FieldTypes) => void,
 ): readonly [element: HTMLElement, show: (entries: readonly JsonEntry[]) => number] {
   const [heads, body] = [h("tr"), h("tbody")];
   const named = [...filter.rows.map(({ field }) => field), filter.sort];
@@ -160,18 +177,19 @@ function valueTable(
     hasScalar || field === filter.sort ? field : null;
   const show = (entries: readonly JsonEntry[]): number => {
     const objects = entries.map(objectOf);
-    const all = columnsOf(
-      objects.filter((each) => each !== null),
-      named,
-    );
+    const readable = objects.filter((each) => each !== null);
+    const all = columnsOf(readable, named);
     const columns = all.slice(0, columnsMax);
     if (shownColumns !== JSON.stringify(columns)) {
       [showLines, shownColumns] = [liveRows(body), JSON.stringify(columns)];
       replace(body);
       const others = columns.map((each) => columnHead(filter, each.label, sortedField(each)));
       replace(heads, columnHead(filter, "Key", keyField), ...others);
-      suggest([keyField, ...columns.flatMap(({ field }) => field ?? [])]);
     }
+    const types = new Map<string, string>([[keyField, "text"]]);
+    for (const column of columns)
+      if (column.field !== null) types.set(column.field, typeOfColumn(readable, column));
+    suggest(types);
     const lines = entries.map(({ key }, at): LiveRow => {
       const object = objects[at];
       const cell = (column: Column): Child =>

@@ -16,6 +16,8 @@ import {
   type JobRecord,
   type JobSteps,
   type JobValue,
+  type ListedJob,
+  type ParentName,
   type QueueStatus,
   type WholeJob,
 } from "./queue-jobs.ts";
@@ -64,7 +66,8 @@ export class JobLookup {
     const hasEnded = stageOf(present) === undefined;
     const found = hasEnded ? await this.#record(signal) : undefined;
     const record = found ?? undefined;
-    const job = record ? { ...record, parent: await this.#parentOf(record, signal) } : present;
+    const stored = record ?? present;
+    const job = stored && (await this.#withParent(stored, signal));
     const key = progressPrefix(queue) + (job?.id ?? id);
     const hasProgress = end === undefined && (await tabMayRead(key));
     const waitedFor = (job?.waitsInGroup ?? job?.heldByGroup) ? job?.group : undefined;
@@ -84,32 +87,42 @@ export class JobLookup {
     };
   }
 
-  async #find(search: Parameters<typeof findRecord>[0], signal: AbortSignal) {
-    const found = await findRecord(search, signal);
-    this.isCostly ||= (found?.requests ?? 0) > 1;
-    return found && found.record;
-  }
-
   /** Null during a hold. */
   async #record(signal: AbortSignal): Promise<JobRecord | null | undefined> {
     const { queue, id, end } = this.#place;
     const fits = ({ revision }: JobRecord): boolean => revision <= (end ?? Infinity);
-    const record = await this.#find({ queue, id, fits }, signal);
+    const found = await findRecord({ queue, id, fits }, signal);
+    this.isCostly ||= (found?.requests ?? 0) > 1;
+    const record = found && found.record;
     return record && record.revision < (end ?? this.#seenRevision) ? undefined : record;
   }
 
-  /** A later job may have the id of the parent, so only a job whose steps name this child counts. */
-  async #parentOf(child: JobRecord, signal: AbortSignal): Promise<WholeJob["parent"]> {
-    if (child.parent === undefined) return undefined;
-    const { queue, uniqueId: id } = child.parent;
-    if (!(await tabMayRead(`${queue}/`))) return { queue };
-    const hasChild = (steps: readonly StepRecord[] = []): boolean =>
-      steps.some(({ ids }) => ids?.includes(child.id));
-    if (hasChild((await stepsOfJob(queue, id, signal))?.records)) {
-      const job = await jobWithId(queue, id, signal);
-      if (job !== null) return { ...job, queue };
-    }
-    const record = await this.#find({ queue, id, fits: ({ steps }) => hasChild(steps) }, signal);
-    return record ? { ...record, queue, end: record.revision } : { queue };
+  async #withParent(job: WholeJob, signal: AbortSignal): Promise<WholeJob> {
+    const { parent, requests } = await findParent(job, signal);
+    this.isCostly ||= requests > 1;
+    return { ...job, parent };
   }
+}
+
+/**
+ * A failed child and a record have only the `uniqueId` of their parent. A later job may have that id, so only a job whose steps name
+ * the child counts. `requests` is the number of searched pages of records.
+ */
+export async function findParent(
+  child: ListedJob,
+  signal: AbortSignal,
+): Promise<{ readonly parent: ParentName | undefined; readonly requests: number }> {
+  const { parent } = child;
+  if (parent?.uniqueId === undefined || parent.id !== undefined) return { parent, requests: 0 };
+  const { queue, uniqueId: id } = parent;
+  if (!(await tabMayRead(`${queue}/`))) return { parent: { queue }, requests: 0 };
+  const hasChild = (steps: readonly StepRecord[] = []): boolean =>
+    steps.some(({ ids }) => ids?.includes(child.id));
+  if (hasChild((await stepsOfJob(queue, id, signal))?.records)) {
+    const job = await jobWithId(queue, id, signal);
+    if (job !== null) return { parent: { ...job, queue }, requests: 0 };
+  }
+  const found = await findRecord({ queue, id, fits: ({ steps }) => hasChild(steps) }, signal);
+  const { record, requests = 0 } = found ?? {};
+  return { parent: record ? { ...record, queue, end: record.revision } : { queue }, requests };
 }

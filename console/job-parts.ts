@@ -1,6 +1,6 @@
 /** The links, texts and buttons of a job that several views share. */
 
-import { h, nameLink } from "./dom.ts";
+import { h, nameLink, type Child } from "./dom.ts";
 import {
   amountText,
   durationText,
@@ -20,6 +20,7 @@ import {
   type JobStage,
   type JobValue,
   type ListedJob,
+  type ParentName,
   type QueueStatus,
   type RateLimit,
   type ShownJob,
@@ -27,12 +28,20 @@ import {
 import { valueStart } from "./value.ts";
 import { confirmed, go, note, viewAddress } from "./view.ts";
 
-const jobAddress = (name: string, { id, uniqueId = id, end }: JobName): string =>
+export const jobAddress = (name: string, { id, uniqueId = id, end }: JobName): string =>
   viewAddress("queues", { name, job: uniqueId, end: end?.toString() });
 
 /** A link within a sentence. */
 export const jobLink = (queue: string, job: JobName): HTMLElement =>
   h("a", { href: jobAddress(queue, job) }, keyText(job.id));
+
+/** `hasEnded` refers to the child. */
+export function parentText({ queue, id, ...rest }: ParentName, hasEnded: boolean): Child[] {
+  const place = `in ${keyText(queue)}`;
+  if (id === undefined)
+    return [`a job ${place}${hasEnded ? "" : " that has ended or cannot be read"}`];
+  return [jobLink(queue, { id, ...rest }), ` ${place}`];
+}
 
 export const idCell = (queue: string, job: JobName): HTMLElement =>
   h(

@@ -9,7 +9,7 @@ import {
   gateText,
   heldText,
   jobButtons,
-  jobLink,
+  parentText,
   rerunButton,
   timeLabels,
   timeOf,
@@ -23,16 +23,6 @@ import { streamLink } from "./stream.ts";
 import { valuePanel } from "./value-panel.ts";
 import { valueIn, valueSize } from "./value.ts";
 import { note, trail, viewAddress, type View } from "./view.ts";
-
-function parentText(
-  { queue, id, ...rest }: NonNullable<WholeJob["parent"]>,
-  hasEnded: boolean,
-): Child[] {
-  const place = `in ${keyText(queue)}`;
-  if (id === undefined)
-    return [`a job ${place}${hasEnded ? "" : " that has ended or cannot be read"}`];
-  return [jobLink(queue, { id, ...rest }), ` ${place}`];
-}
 
 function facts(queue: string, job: WholeJob): Child[] {
   const { state, group, groupMax, schedule, parent, uniqueId, contentType } = job;
@@ -50,7 +40,7 @@ function facts(queue: string, job: WholeJob): Child[] {
     group !== undefined &&
       fact("Group", h("a", { href: jobGroupsAddress(queue, group) }, keyText(group)), limit),
     schedule && fact("Schedule", keyText(schedule.name)),
-    parent && fact("Parent", ...parentText(parent, stage === undefined)),
+    parent && fact("Parent", ...parentText(parent, stage === undefined || stage === "failed")),
     uniqueId !== undefined && fact("Id", keyText(job.id)),
     uniqueId !== undefined && fact("Unique id", uniqueId),
   ];

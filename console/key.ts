@@ -6,6 +6,7 @@ import { fact, h, refresh, replace, type Child } from "./dom.ts";
 import { draftAt, draftPlace } from "./draft.ts";
 import { editor, type SavedValue } from "./editor.ts";
 import { bytesText, countText, keyText, leftText, momentText, timeText } from "./format.ts";
+import { jobsNote } from "./job-search.ts";
 import { crumbs, folderOf, historyLink, keyCrumbs, pastNote } from "./keys.ts";
 import { committed, entriesFrom, keysFrom, onlyKey } from "./listing.ts";
 import { actionResult, tellInNextView, type OpenView } from "./open-view.ts";
@@ -142,7 +143,9 @@ function currentKey(view: OpenView, key: string): Child[] {
   };
 
   const look = view.follow({ read, show, pauseMs: pollMs });
-  return [news, area];
+  const folder = folderOf(key);
+  // The note arrives late, so it stands where it moves no button.
+  return [news, area, jobsNote(view, key.slice(folder.length), folder)];
 }
 
 /** A key of the past has no time left. */

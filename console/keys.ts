@@ -9,6 +9,7 @@ import { filteredValues } from "./filtered-values.ts";
 import { deleteFolder } from "./folder-deletion.ts";
 import { amountText, countText, keyText, timeText } from "./format.ts";
 import { indexedKeys, indexSelector } from "./indexes.ts";
+import { jobsNote } from "./job-search.ts";
 import { KeyTable, type KeyOrFolder } from "./key-table.ts";
 import { dataPath } from "./keyspace-choice.ts";
 import { keysAndJobsFrom, keysFrom, onlyKey } from "./listing.ts";
@@ -38,6 +39,7 @@ export function keysView(view: OpenView): View {
     body: [
       tools(view, prefix, text),
       text !== "" && !revision && streamsNote(prefix, text, view.signal),
+      text !== "" && !revision && jobsNote(view, text, folderOf(prefix)),
       text === "" ? ordered(view, prefix) : finds(view, prefix, text),
     ],
   };

@@ -60,7 +60,11 @@ export interface ListedJob extends JobValue {
   /** The names of its waiting steps, if it is suspended. */
   readonly waitsFor?: readonly string[];
   readonly waitingSinceMs?: number;
+  /** It has no id if it was not found, or if the token may not read it. In a list, only a failed child has it. */
+  readonly parent?: ParentName | undefined;
 }
+
+export type ParentName = { readonly queue: string } & Partial<JobName>;
 
 /** The nodes keep this many errors of a job. */
 export const errorsMax = 10;
@@ -73,8 +77,6 @@ export interface WholeJob extends ListedJob {
   /** The streams that end with it. */
   readonly outputs?: readonly string[];
   readonly schedule?: { readonly name: string };
-  /** It has no id if it was not found, or if the token may not read it. */
-  readonly parent?: ({ readonly queue: string } & Partial<JobName>) | undefined;
   readonly result?: JobValue;
   readonly resultPending?: boolean;
   /** Missing if the job has no `keep`. False if its result is no longer kept. */

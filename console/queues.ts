@@ -7,7 +7,6 @@ import { h, nameLink, searchField, setText, type LiveRow } from "./dom.ts";
 import { endedJobs, recordFilterIn, recordsText } from "./ended-jobs.ts";
 import {
   amountText,
-  bytesText,
   countText,
   durationText,
   keyText,
@@ -17,11 +16,13 @@ import {
 } from "./format.ts";
 import { groupsSection } from "./group-control.ts";
 import { jobGroupsAddress } from "./job-groups.ts";
+import { findParent } from "./job-lookup.ts";
 import {
   errorLines,
   gateText,
   idCell,
   jobButtons,
+  parentText,
   timeLabels,
   timeOf,
   valueCell,
@@ -33,12 +34,14 @@ import { choiceBar, choiceIn, countLink, pagedTable, type TablePage } from "./pa
 import {
   jobsPage,
   jobStages,
+  jobWithId,
   queueStatus,
   retryOldestJobs,
   schedulesPage,
   stateOf,
   type JobStage,
   type ListedJob,
+  type ParentName,
   type QueueStatus,
 } from "./queue-jobs.ts";
 import { noQueueCodes, queuesPage } from "./queue-list.ts";
@@ -54,10 +57,10 @@ export function queuesView(view: OpenView): View {
 
 // ------------------------------------------------------------------ all queues
 
-function recordsCell(name: string, { records }: QueueStatus): HTMLElement {
+function finishedCell(name: string, { records }: QueueStatus): HTMLElement {
   if (!records?.bytes) return h("span");
   const href = viewAddress("queues", { name, show: "finished" });
-  return countLink(bytesText(records.bytes), { href, show: "of records", name });
+  return countLink("Show jobs", { href, show: "finished", name });
 }
 
 function heldBackCell(name: string, status: QueueStatus): HTMLElement {
@@ -86,7 +89,7 @@ async function queueLines(found: string, signal: AbortSignal): Promise<LiveRow[]
           found,
           nameLink(viewAddress("queues", { name }), name),
           ...numbers,
-          recordsCell(name, status),
+          finishedCell(name, status),
           heldBack,
         ],
       ];
@@ -111,7 +114,7 @@ function allQueues(view: OpenView): View {
       remark: skipped === "" ? undefined : remark,
     };
   };
-  const columns = ["Queue", ...Object.values(jobStages), "Records", "Held back"];
+  const columns = ["Queue", ...Object.values(jobStages), "Finished", "Held back"];
   const empty = "There are no queues here.";
   return {
     title: "Queues",
@@ -132,11 +135,12 @@ function allQueues(view: OpenView): View {
 
 // ------------------------------------------------------------------ one queue
 
-/** The value of a job and, below it, its group, what it waits for, and the error of its last try. */
+/** The value of a job and, below it, its parent, its group, what it waits for, and the error of its last try. */
 const jobCell = (queue: string, job: ListedJob): HTMLElement =>
   h(
     "div.job",
     valueCell(job),
+    job.parent && h("div.error.quiet", "child of ", ...parentText(job.parent, true)),
     job.group !== undefined && h("div.cut.quiet", `group ${keyText(job.group)}`),
     job.waitsInGroup === true &&
       h("div", h("a", { href: jobGroupsAddress(queue, job.group) }, "waits for earlier jobs")),
@@ -170,13 +174,22 @@ function schedulesTable(view: OpenView, name: string): HTMLElement {
 }
 
 function jobsTable(view: OpenView, name: string, stage: JobStage): HTMLElement {
+  /** By the id of the child. The search may read many records, so it is not repeated. */
+  const parents = new Map<string, ParentName | undefined>();
+  const learnParent = async (job: ListedJob, signal: AbortSignal): Promise<void> => {
+    if (!job.parent || parents.has(job.id)) return;
+    // A listing lacks the id of the parent.
+    const child = (await jobWithId(name, job.id, signal)) ?? job;
+    parents.set(job.id, (await findParent(child, signal)).parent);
+  };
   const read = async (after: string | undefined, visible: AbortSignal): Promise<TablePage> => {
     const { jobs, next } = await jobsPage(name, { stage, after }, visible);
+    await Promise.all(jobs.map((job) => learnParent(job, visible)));
     const hasButtons = stage !== "taken" && (await tabMayWrite(`${name}/`));
     const lines = jobs.map((job): LiveRow => [
       `${job.uniqueId ?? job.id} ${job.revision}`,
       idCell(name, job),
-      jobCell(name, job),
+      jobCell(name, { ...job, parent: job.parent && parents.get(job.id) }),
       timeOf(job),
       countText(job.attempts),
       String(job.priority),
@@ -236,6 +249,12 @@ function oneQueue(view: OpenView, name: string): View {
     viewAddress("queues", { name, show, ...(isEnded(show) && recordFilterIn(query)) }),
   );
   const records = h("p.quiet", { hidden: !isEnded(chosen) });
+  const finished = viewAddress("queues", { name, show: "finished" });
+  const toFinished = h(
+    "p",
+    { hidden: true },
+    h("a.button", { href: finished }, "Show the finished jobs"),
+  );
   const gate = h("p.warn", { hidden: true });
   const retry = view.button("Retry all…", "failed jobs", () => retryAll(name, view.signal));
   retry.hidden = true;
@@ -249,6 +268,7 @@ function oneQueue(view: OpenView, name: string): View {
     for (const each of stages) showCount(each, countText(status[stateOf[each]]));
     showCount("groups", waitingInGroups > 0 ? `${countText(waitingInGroups)} waiting` : "");
     setText(records, recordsText(status));
+    toFinished.hidden = chosen !== "due" || status.due > 0 || !status.records?.bytes;
     gate.hidden = gateText(status) === "";
     setText(gate, `This queue is ${gateText(status)}.`);
   };
@@ -265,6 +285,7 @@ function oneQueue(view: OpenView, name: string): View {
         : isEnded(chosen)
           ? endedJobs(view, name, chosen)
           : jobsTable(view, name, chosen),
+      toFinished,
       records,
       schedulesTable(view, name),
     ],

@@ -63,12 +63,26 @@ export function columnsOf(objects: readonly JsonObject[], first: readonly string
   return [...columns.values()];
 }
 
-/** The start of a field as JSON, so a text has quotes and a number does not. Empty if the field is missing. */
-export function cellText(object: JsonObject, { names }: Column): string {
-  const part = names.reduce<unknown>(
+const partOf = (object: JsonObject, { names }: Column): unknown =>
+  names.reduce<unknown>(
     (outer, name) => (hasFields(outer) && Object.hasOwn(outer, name) ? outer[name] : undefined),
     object,
   );
+
+/** The type of all values of the column, or of their elements, as a filter names it. Null does not count, and mixed types give `text`. */
+export function typeOfColumn(objects: readonly JsonObject[], column: Column): string {
+  const parts = objects
+    .flatMap((object) => partOf(object, column) ?? [])
+    .filter((part) => part !== null);
+  if (parts.length === 0) return "text";
+  if (parts.every((part) => typeof part === "number" || part instanceof ExactNumber))
+    return "number";
+  return parts.every((part) => typeof part === "boolean") ? "boolean" : "text";
+}
+
+/** The start of a field as JSON, so a text has quotes and a number does not. Empty if the field is missing. */
+export function cellText(object: JsonObject, column: Column): string {
+  const part = partOf(object, column);
   if (part === undefined) return "";
   const json = attempt(() => stringifyJson(part))?.value ?? tooDeep;
   const start = json.slice(0, cellUnitsMax).toWellFormed();

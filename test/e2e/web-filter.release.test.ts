@@ -184,6 +184,45 @@ function scenarios(path: string): void {
     await alert(page, "beyond 2^53").waitFor();
   });
 
+  scenario("a field gets the type of its shown values, unless one was chosen", async (scope) => {
+    const page = await opened(scope, addressOf("order/"));
+    await keysAre(page, ...from(10, 25));
+    const input = (name: string): Locator => condition(page, 0).getByLabel(name, { exact: true });
+    const typeAfter = async (field: string): Promise<string> => {
+      await input("Field").fill(field);
+      return input("Type").inputValue();
+    };
+    assert.is(await typeAfter("isSent"), "boolean");
+    assert.is(await typeAfter("address.city"), "text");
+    assert.is(await typeAfter("total"), "number");
+    await input("Operator").selectOption("contains");
+    assert.is(await input("Type").inputValue(), "text");
+    await input("Operator").selectOption("gt");
+    await input("Value").fill("88");
+    await button(page, "Find").click();
+    await keysAre(page, 10, 11);
+    await input("Type").selectOption("text");
+    assert.is(await typeAfter("isSent"), "text");
+  });
+
+  scenario("a text without a match is offered as a number or a boolean", async (scope) => {
+    const page = await opened(scope, addressOf("order/", [["total", "gt", "text", "88"]]));
+    await linkIn(page, "Try: total is greater than the number 88").waitFor();
+    await assertUsable(page);
+    await linkIn(page, "Try: total is greater than the number 88").click();
+    await keysAre(page, 10, 11);
+    const rows: Row[] = [
+      ["state", "equals", "text", "paid"],
+      ["KEY", "gt", "text", "1"],
+      ["state", "contains", "text", "1"],
+      ["isSent", "equals", "text", "false"],
+    ];
+    await visit(page, addressOf("order/", rows));
+    await page.getByText("No JSON object matches.").waitFor();
+    const offers = page.getByRole("link", { name: "Try: " });
+    assert.equal(await offers.allInnerTexts(), ["Try: isSent equals the boolean false"]);
+  });
+
   scenario("odd names, long numbers and large values are shown as stored", async (scope) => {
     const { kv } = scene();
     const odd = `{"<b>&x=":"<img src=x>","a.b":1,"KEY":2,"__proto__":12345678901234567890,"\\ud800":3}`;

@@ -79,7 +79,12 @@ function scenarios(path: string): void {
 
   scenario("the list of queues leads to the reason for a refund", async (scope) => {
     const page = await opened(scope, "#queues?keyspace=shop");
-    await page.getByRole("link", { name: /of records in \{shop\}\/orders$/ }).click();
+    await page.getByRole("columnheader", { name: "Finished" }).waitFor();
+    await linkIn(page, "{shop}/orders").click();
+    await linkIn(page, "Show the finished jobs").click();
+    await linkIn(page, orderId).waitFor();
+    await visit(page, "#queues?keyspace=shop");
+    await linkIn(page, "Show jobs finished in {shop}/orders").click();
     await page.getByText(/^The records take .* of at most 16.8 MB\. The oldest is from /).waitFor();
     await tableRow(page, /Ada.* result refunded group <i>ada /).waitFor();
     await assertFitsAndIsAccessible(page);
@@ -106,6 +111,61 @@ function scenarios(path: string): void {
     await region(page, "Children").getByRole("link").click();
     await linkIn(page, orderId).click();
     await tableRow(page, /^refund step done /).waitFor();
+  });
+
+  scenario("a search and a key lead to the jobs with their id", async (scope) => {
+    const { node } = scene();
+    const [kv, id] = [clientAt(scope, node), "<b>order-7"];
+    await kv.put(`orders/${id}`, '{"state":"refunded"}');
+    await kv.jobs("<i>mail").add("letter", { id });
+    await kv.jobs("orders").add("order", { id });
+    await kv.jobs("orders").cancel(id);
+    const page = await opened(scope, "#keys");
+    await search(page, "Search all keys", id);
+    await linkIn(page, `${id} in <i>mail`).click();
+    await stateIs(page, "Due");
+    await page.goBack();
+    await linkIn(page, `orders/${id}`).click();
+    await linkIn(page, `${id} in orders`).click();
+    await stateIs(page, "Cancelled");
+
+    await Promise.all(Array.from({ length: 25 }, (_, at) => kv.jobs(`bulk${at}`).add("other")));
+    await kv.jobs("zoo").add("last", { id });
+    await page.goBack();
+    await page.getByText("Further queues were not searched").waitFor();
+    const found = page.getByRole("link", { name: `${id} in ` });
+    assert.equal(await found.allInnerTexts(), [`${id} in orders`, `${id} in <i>mail`]);
+    await assertFitsAndIsAccessible(page);
+    await button(page, "Search more queues").click();
+    await linkIn(page, `${id} in zoo`).waitFor();
+    assert.is(await found.count(), 3);
+    assert.not.match(await page.locator("main").innerText(), "not searched");
+  });
+
+  scenario("a failed child names its parent, also after the end of the parent", async (scope) => {
+    const { kv } = scene();
+    const [orders, parcels] = [kv.jobs("{air}/orders"), kv.jobs("{air}/parcels")];
+    await orders.add("battery", { id: orderId, keepId: 0 });
+    const worker = orders.work(async (job) => {
+      await job.children("pack", parcels, ["battery"]);
+      await job.waitFor("refund", { timeout: "1h" });
+    });
+    scope.onEnd(() => worker.stop());
+    await (await parcels.take({ wait: "10s" }))?.fail("dangerous goods");
+    const page = await opened(scope, addressOf(parcels.name, { show: "failed" }));
+    await tableRow(page, /child of order:41.* in \{air\}\/orders dangerous goods/).waitFor();
+    await assertFitsAndIsAccessible(page);
+    await orders.signal(orderId, "refund", {});
+    await until("the order ends", patienceMs, async () => !(await orders.get(orderId)));
+    await worker.stop();
+    await orders.add("a later order", { id: orderId });
+    await page.reload();
+    await linkIn(page, orderId).click();
+    await stateIs(page, "Finished");
+    await region(page, "Children").getByRole("link").click();
+    await stateIs(page, "Failed");
+    await linkIn(page, orderId).click();
+    assert.is(await shownValue(page), "battery");
   });
 
   scenario("after Retry, the page of a plain job says how it has ended", async (scope) => {
@@ -350,7 +410,7 @@ function scenarios(path: string): void {
     const page = await opened(scope, "#queues?keyspace=shop");
     const shop = { read: ["{shop}/orders/"] };
     await logInWith(page, await tokenWith(node, { keyspaces: { shop } }));
-    await page.getByRole("link", { name: /of records in/ }).click();
+    await page.getByRole("link", { name: /^Show jobs finished in/ }).click();
     await linkIn(page, orderId).click();
     await stateIs(page, "Finished");
     const changes = page.getByRole("button", { name: /Rerun|Pause|limit/ });
