@@ -169,11 +169,11 @@ const onStream = (more: Partial<StreamOperation> = {}): StreamOperation => ({
 const sent = (epoch: number, seq: number) => onStream({ producer: { id: "p", epoch, seq } });
 
 const reusedId = (nth: number): string =>
-  firstReusedId(stemOf("j"), String(nth).padStart(20, "0"), "ended");
-/** Adds a job that has a place among the jobs of the id `j`. */
+  firstReusedId(stemOf("j"), String(nth).padStart(20, "0"), "taken");
+/** Adds a taken job with the id `j`, so that id stays free. */
 const reusing = (nth: number): TransactionOperation => ({
   ...{ op: "putJob", queue: "q", token: jobToken(1, reusedId(nth)), contentType: null },
-  ...{ state: utf8('{"attempt":0}'), value: none },
+  ...{ state: utf8('{"attempt":1,"isTaken":true,"id":"j"}'), value: none },
 });
 const signalOf = (storedMs: number): TransactionOperation => ({
   ...{ op: "signalById", queue: "q", id: "j" },
