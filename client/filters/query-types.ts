@@ -16,7 +16,7 @@ import type {
 /** A type may be recursive, so the compiler checks only this many names of a path. */
 type CheckedNames = 4;
 
-/** The paths in `T` that lead to an operand or to an array of operands, such as `address.city` or `orders[].sku`. */
+/** The paths in `T` that lead to a field, such as `address.city` or `orders[].sku`. */
 type Paths<T, Above extends readonly unknown[] = []> = unknown extends T
   ? string
   : T extends Operand | null | undefined | bigint | readonly unknown[]
@@ -30,9 +30,8 @@ type PathsFrom<Name extends string, V, Above extends readonly unknown[]> = unkno
   : V extends Operand
     ? Name
     : V extends readonly (infer Element)[]
-      ? | (unknown extends Element ? Name : Element extends Operand ? Name : never)
-        | `${Name}[].${Paths<Element, [...Above, Name]>}`
-      : `${Name}.${Paths<V, [...Above, Name]>}`;
+      ? Name | `${Name}[].${Paths<Element, [...Above, Name]>}`
+      : (V extends object ? Name : never) | `${Name}.${Paths<V, [...Above, Name]>}`;
 
 type Member<T, Name> = unknown extends T
   ? unknown
@@ -55,14 +54,16 @@ type Operands<V> = unknown extends V ? Operand : Extract<V, Operand>;
 /** A bound need not be a value that the field can have. A text may hold a date. */
 type Bound<V> = V extends string ? string | Date : V extends number ? number : Extract<V, Date>;
 
-/** The nodes have an array as null, so only `has` fits it. */
+/** An array or an object equals no value. */
 type TestsOf<V> = unknown extends V
   ? unknown
   : V extends readonly (infer Element)[]
-    ? ElementTest<Operands<Element>>
+    ? NullTest | ElementTest<Operands<Element>>
     : V extends Operand
       ? NullTest | (V extends string ? TextTest : never)
-      : never;
+      : V extends object
+        ? NullTest
+        : never;
 
 type OperatorOf<V> = Operator<TestsOf<V> | EqualityTest<Operands<V>> | RangeTest<Bound<V>>>;
 
@@ -129,6 +130,8 @@ export type OrderBy<T> = { readonly [Path in FieldOf<T> | "KEY"]?: Direction | S
 export interface Filter<T> extends RecencyOptions {
   /** It may be left out, but it may not be `undefined`. */
   readonly where?: Where<T>;
+  /** Leaves out the keys with a slash, such as the keys of a nested store. */
+  readonly flat?: boolean | undefined;
   /** Maximum number of keys that a node scans. Default: 50,000. */
   readonly scanMax?: number | undefined;
 }

@@ -62,7 +62,7 @@ export interface StoreInTx<T> {
   [storeOfTx](): TxStore<T>;
 }
 
-export type TxQuery<T> = Pick<FindQuery<T>, "where" | "orderBy" | "limit">;
+export type TxQuery<T> = Pick<FindQuery<T>, "where" | "flat" | "orderBy" | "limit">;
 
 /** It has no revision, because the transaction may have written it. */
 export interface TxItem<T> {
@@ -209,7 +209,7 @@ export class Tx {
   /** The number of items that `findMany` would return. */
   count<T>(
     store: StoreInTx<T>,
-    query: Pick<TxQuery<NotInferred<T>>, "where"> = {},
+    query: Pick<TxQuery<NotInferred<T>>, "where" | "flat"> = {},
   ): Promise<number> {
     return this.#run.reading(async () => {
       const given = checkOptions("tx.count", query);

@@ -50,8 +50,10 @@ export class FieldDefaults {
     for (const field of fields) {
       for (const level of this.#levelsOf(field)) {
         const value = defaultAt(level);
-        // No query can tell an empty array from a missing array.
-        const isEmpty = value === undefined || (Array.isArray(value) && value.length === 0);
+        // No test of the elements can tell an empty array from a missing array.
+        const isEmpty =
+          value === undefined ||
+          (field.includes("[]") && Array.isArray(value) && value.length === 0);
         const isHidden = value === opaque || value === disputed;
         if (isEmpty || (isHidden && hidden?.includes(field) === false)) continue;
         if (isHidden || value === varying) unknown.add(level.path);

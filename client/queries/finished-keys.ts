@@ -28,6 +28,10 @@ export class FinishedKeys {
     this.#stream = stream;
   }
 
+  get ahead(): string[] {
+    return [...this.#keys];
+  }
+
   has(key: string): boolean {
     return this.#keys.has(key);
   }

@@ -24,7 +24,7 @@ import { StoredRows } from "./stored-rows.ts";
 
 /** It has no `level`, because an older page could lack the change that has caused it. */
 export type LiveQuery<T> = CallOptions &
-  Pick<FindQuery<T>, "where" | "orderBy" | "limit" | "cursor" | "scanMax">;
+  Pick<FindQuery<T>, "where" | "flat" | "orderBy" | "limit" | "cursor" | "scanMax">;
 
 interface Keyed {
   readonly key: string;

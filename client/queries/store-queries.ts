@@ -41,6 +41,7 @@ import { FieldDefaults, fieldsMax } from "./field-defaults.ts";
 import { comparedField, FieldFit } from "./field-fit.ts";
 import { FieldForm, formError } from "./field-forms.ts";
 import type { FoundPage } from "../filters/query-types.ts";
+import { requiredFieldsOf } from "./required-fields.ts";
 import { testsIn, wireFilter, type FormSource } from "./wire-filter.ts";
 
 /** The method of a typed store that returns its queries. */
@@ -49,6 +50,7 @@ export const queriesOfStore: unique symbol = Symbol.for("kv.queriesOfStore");
 /** A program without types may pass anything. */
 export interface GivenQuery extends RecencyOptions {
   readonly where?: unknown;
+  readonly flat?: boolean | undefined;
   readonly orderBy?: unknown;
   readonly limit?: number | undefined;
   readonly cursor?: string | null | undefined;
@@ -123,9 +125,11 @@ export class StoreQueries<Item> {
   /** It reads `given` before its first `await`, and ignores unknown options. Rejects with `bad_request`. */
   async wireOf(given: GivenQuery): Promise<WireQuery> {
     const filters = "where" in given ? checkedFilter(given.where) : [];
-    const { limit, cursor, scanMax, by, sum } = given;
+    const { flat, limit, cursor, scanMax, by, sum } = given;
     const paging = checked({
       orderBy: ordersOf(given.orderBy),
+      flat,
+      required: flat === true ? undefined : requiredFieldsOf(this.#store.codec),
       limit,
       cursor: cursor === null || cursor === "" ? undefined : cursor,
       scanMax: scanMax === Infinity ? Number.MAX_SAFE_INTEGER : scanMax,
@@ -168,7 +172,7 @@ export class StoreQueries<Item> {
     const response = await port.keys.query(this.prefix, query, read);
     const { advisedIndex, scanned } = response;
     if (advisedIndex === undefined || query.scanMax !== undefined) return response;
-    const call = `index(${JSON.stringify(advisedIndex)}).create()`;
+    const call = `index(${JSON.stringify(advisedIndex)}${query.flat ? ", { flat: true }" : ""}).create()`;
     const earlier = warned.get(port) ?? new Set();
     if (earlier.has(call) || earlier.size >= fieldsMax) return response;
     warned.set(port, earlier.add(call));
@@ -219,13 +223,15 @@ export class StoreQueries<Item> {
   /** Yields stored values that have the field, or that have `value` in it. No filter finds each array, so any value is a candidate. */
   async *#samples(field: string, [value]: unknown[], read: RecencyOptions): AsyncGenerator<Entry> {
     const isArray = field.includes("[]");
-    const test = value === undefined ? { not: null } : { [isArray ? "has" : "equals"]: value };
-    const isOpen = isArray && value === undefined;
-    yield* this.#matches(isOpen ? {} : { [field.replace(/\[\]$/, "")]: test }, read);
+    const exact = { [field.replace(/\[\]$/, "")]: { [isArray ? "has" : "equals"]: value } };
+    yield* this.#matches(
+      value !== undefined ? exact : isArray ? {} : { OR: scalarTestsOf(field) },
+      read,
+    );
     if (value !== undefined || isArray) return;
     // A codec may store a parent object as a text, in which the nodes see no field.
     const names = field.split(".");
-    const OR = names.slice(1).map((_, at) => ({ [names.slice(0, at + 1).join(".")]: test }));
+    const OR = names.slice(1).flatMap((_, at) => scalarTestsOf(names.slice(0, at + 1).join(".")));
     for await (const entry of OR.length > 0 ? this.#matches({ OR }, read) : []) {
       const shown = attempt(() => this.#conversion?.decode(entry.value).value)?.value;
       if (hasField(shown, field)) throw formError(field, "is in a part that is not stored as JSON");
@@ -256,6 +262,10 @@ async function storedTypesOf(
   }
   return found.length > 0 ? { storedTypes: Object.fromEntries(found) } : {};
 }
+
+/** One of these filters matches if the field has a boolean, a number or a text. */
+const scalarTestsOf = (field: string): JsonObject[] =>
+  [false, -Number.MAX_VALUE, ""].map((gte) => ({ [field]: { gte } }));
 
 function checked(query: object): WireQuery {
   try {

@@ -2,7 +2,14 @@
 
 import { indexedJsonIn } from "../indexes/stored-fields.ts";
 import { KvError } from "../values/error.ts";
-import { isJsonObject, matcherOf, orderOf, UnknownDefault } from "../wire/query.ts";
+import {
+  BadValue,
+  checkerOf,
+  isJsonObject,
+  matcherOf,
+  orderOf,
+  UnknownDefault,
+} from "../wire/query.ts";
 import type { JsonObject, Place, RowOrder, WireQuery } from "../wire/query.ts";
 
 /** `key` has the prefix of the store. */
@@ -11,20 +18,27 @@ export interface StoredRow {
   readonly value: Uint8Array;
 }
 
-/** Each method throws `conflict` if its result depends on a default that the client does not know. */
+/** Each method throws `conflict` if its result depends on a default that the client does not know, or if a match does not fit the query. */
 export class StoredRows {
   readonly #prefix: string;
   readonly #matches: ReturnType<typeof matcherOf>;
+  readonly #check: ReturnType<typeof checkerOf>;
   readonly #order: RowOrder;
 
   constructor(prefix: string, query: WireQuery) {
     this.#prefix = prefix;
     this.#matches = matcherOf(query);
+    this.#check = checkerOf(query);
     this.#order = orderOf(query);
   }
 
   matches(row: StoredRow): boolean {
     return this.#read(row, this.#matches) ?? false;
+  }
+
+  /** The row is a match in the result. */
+  check(row: StoredRow): void {
+    this.#read(row, this.#check);
   }
 
   /** All rows must match. */
@@ -41,7 +55,7 @@ export class StoredRows {
     try {
       return isJsonObject(json) ? read(json, key.slice(this.#prefix.length)) : undefined;
     } catch (error) {
-      if (!(error instanceof UnknownDefault)) throw error;
+      if (!(error instanceof UnknownDefault || error instanceof BadValue)) throw error;
       throw new KvError("conflict", error.detailFor(key), { field: error.reason, key });
     }
   }

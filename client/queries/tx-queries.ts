@@ -41,6 +41,7 @@ export async function matchesIn(
   const kept = stored.filter(({ key }) => !own.has(key));
   const all = written.length === 0 ? kept : rows.sorted<StoredRow>([...kept, ...written]);
   const matches = all.slice(0, itemsMax);
+  for (const row of matches) if (own.has(row.key)) rows.check(row);
   if (read === null) return matches;
   const shown = new Set(matches.map(({ key }) => key));
   run.reads.noteListed(kept.filter(({ key }) => shown.has(key)));

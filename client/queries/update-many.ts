@@ -6,6 +6,7 @@
  *   2. A *batch* has at most 32 keys, with one shard key. It is one transaction, which reads its keys and checks the filter again.
  *   3. If a transaction is too large, as with several jobs for each key, the later batches are half as long.
  *   4. A batch skips the keys that an earlier call with its id has changed, or that the function has created (`finished-keys.ts`).
+ *   5. If the call stops after a change, its error tells the keys that are left.
  */
 
 import { changes, changesUnder } from "../keys/tx-overwrites.ts";
@@ -17,7 +18,7 @@ import type { Stream, StreamOptions } from "../streams/stream.ts";
 import type { Codec } from "../values/codec.ts";
 import { bytesOf } from "../values/bytes.ts";
 import { asOneWrite, type CallEffect } from "../values/call-effect.ts";
-import { badArgument, KvError } from "../values/error.ts";
+import { badArgument, errorWith, KvError, reasonIn } from "../values/error.ts";
 import { json } from "../values/json.ts";
 import { queryLimits, type WireQuery } from "../wire/query.ts";
 import { shardKeyOf, type ShardLayout } from "../wire/shard-key.ts";
@@ -29,6 +30,8 @@ import { StoredRows } from "./stored-rows.ts";
 export type UpdateManyOptions<T> = CallOptions & {
   /** All calls with this id change a key of the store at most once, if at most 7 days lie between them. */
   readonly id?: string;
+  /** Leaves out the keys with a slash, such as the keys of a nested store. */
+  readonly flat?: boolean | undefined;
   /** Maximum number of keys that a node scans in one request. It does not limit the call. */
   readonly scanMax?: number | undefined;
 } & ({ readonly where: Where<T> } | { readonly all: true });
@@ -63,7 +66,11 @@ export function updateMany<T>(
     if (Object.keys(query.where ?? {}).length === 0 ? all !== true : all !== undefined)
       throw badArgument("give a `where` with a test, or `all: true` for all keys", "where");
     const update = new Update({ ...target, query, change, id, call: { signal }, effect });
-    return { count: await update.run() };
+    try {
+      return { count: await update.run() };
+    } catch (error) {
+      throw effect.isPossible ? update.errorFor(error) : error;
+    }
   });
 }
 
@@ -88,6 +95,8 @@ class Update<T> {
   #finished = new Map<string, FinishedKeys>();
   #batchKeys = batchKeysMax;
   #count = 0;
+  /** The first key of the last batches, and their keys that are no longer left. */
+  #last = { from: "", passed: [] as string[], uncertain: [] as string[] };
 
   constructor(terms: Terms<T>) {
     this.#terms = terms;
@@ -108,7 +117,27 @@ class Update<T> {
     return this.#count;
   }
 
+  /** Adds the progress. An error of the program's own code becomes the `cause`. */
+  errorFor(error: unknown): KvError {
+    const { from, passed, uncertain } = this.#last;
+    const count = this.#count;
+    const all = new Set([...passed, ...uncertain, ...this.#created.ahead]);
+    const progress = { count, from, passed: [...all], uncertain };
+    const stopped = KvError.is(error)
+      ? error
+      : new KvError("aborted", `the function has failed${reasonIn(error)}`, { cause: error });
+    const doubt = uncertain.length > 0 ? ", and perhaps those in `progress.uncertain`" : "";
+    const remedy =
+      this.#terms.id === undefined
+        ? `add \`KEY: op.gte(${JSON.stringify(from)}).notIn(error.progress.passed)\` to \`where\``
+        : "repeat the call with its `id`";
+    const done = `\`updateMany\` has changed ${count} ${count === 1 ? "key" : "keys"}${doubt}`;
+    const message = `${stopped.message}; ${done}; to continue without changing a key twice, ${remedy}`;
+    return errorWith(stopped, { message, progress });
+  }
+
   async #updateByShardKey(keys: readonly string[]): Promise<void> {
+    this.#last = { from: keys[0] as string, passed: [], uncertain: [] };
     const { layout } = this.#terms.client;
     const groups = Map.groupBy(keys, (key) =>
       layout === null ? "" : shardKeyOf(this.#prefix + key, layout.depth),
@@ -134,6 +163,8 @@ class Update<T> {
 
   async #update(keys: readonly string[], finished: FinishedKeys): Promise<void> {
     const { client, call, effect } = this.#terms;
+    const { passed, uncertain } = this.#last;
+    passed.push(...keys.filter((key) => finished.has(key)));
     for (let left = keys.filter((key) => !finished.has(key)); left.length > 0;) {
       const batch = left.slice(0, this.#batchKeys);
       try {
@@ -143,11 +174,15 @@ class Update<T> {
         );
         if (count > 0) effect.mark();
         this.#count += count;
+        passed.push(...batch, ...created);
         finished.add(created, batch[0] as string);
         left = left.slice(batch.length).filter((key) => !finished.has(key));
       } catch (error) {
         if (!KvError.is(error)) throw error;
-        if (error.outcome === "unknown") effect.mark();
+        if (error.outcome === "unknown") {
+          effect.mark();
+          uncertain.push(...batch);
+        }
         if (error.code !== "too_large" || error.outcome === "unknown" || batch.length === 1)
           throw error;
         this.#batchKeys = Math.ceil(batch.length / 2);

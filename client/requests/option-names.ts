@@ -25,7 +25,7 @@ const waiting = [...call, "ttl", "wait"] as const;
 const jobGroupNames = ["group", "groupMax"] as const;
 const indexQuery = [...read, "equals", "start", "end", "startsWith"] as const;
 const indexList = [...indexQuery, "reverse", "limit", "cursor", "once"] as const;
-const filter = [...read, "where", "scanMax"] as const;
+const filter = [...read, "where", "flat", "scanMax"] as const;
 const rows = [...range, "after", "limit", "reverse"] as const;
 const timesOfSeries = ["from", "to"] as const;
 
@@ -156,10 +156,10 @@ export const checkedMethods = {
   commit: writes(write),
   transact: writes(call),
   "tx.put": writes(["ttl", "expiresAt", "lease", "contentType"]),
-  "tx.findMany": writes(["where", "orderBy", "limit"]),
-  "tx.findFirst": writes(["where", "orderBy"]),
-  "tx.count": writes(["where"]),
-  updateMany: guarded(writes([...call, "where", "all", "id", "scanMax"]), { id: [] }),
+  "tx.findMany": writes(["where", "flat", "orderBy", "limit"]),
+  "tx.findFirst": writes(["where", "flat", "orderBy"]),
+  "tx.count": writes(["where", "flat"]),
+  updateMany: guarded(writes([...call, "where", "flat", "all", "id", "scanMax"]), { id: [] }),
   "tx.list of a store": writes([...range, "reverse", "limit"]),
   "tx.list of an index": writes(["equals", "start", "end", "startsWith", "reverse", "limit"]),
   "the operation incr": writes(["op", "key", "by", "min", "max", "ttl"]),
@@ -228,7 +228,7 @@ export const checkedMethods = {
   history: reads([...keyRead, "limit"]),
   mirror: reads([...range, ...call, "bytesMax", "onError"]),
   watch: reads(call),
-  live: reads([...call, "where", "orderBy", "limit", "cursor", "scanMax"]),
+  live: reads([...call, "where", "flat", "orderBy", "limit", "cursor", "scanMax"]),
   "index.status": reads(call),
   connect: reads([
     ...(["timeout", "token", "signal", "idempotencyKeys", "discover", "eachNodeOnce"] as const),

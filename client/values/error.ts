@@ -84,6 +84,18 @@ export interface Duplicate {
   readonly holder?: string;
 }
 
+/** The state of an `updateMany` that has stopped. Its keys lack the prefix of the store. */
+export interface UpdateProgress {
+  /** The number of keys that the call has certainly changed. */
+  readonly count: number;
+  /** The call has finished all keys before this key. */
+  readonly from: string;
+  /** The further keys that the call has finished or created, and the keys in `uncertain`. */
+  readonly passed: readonly string[];
+  /** The keys of the transactions whose outcome is unknown. */
+  readonly uncertain: readonly string[];
+}
+
 export interface KvErrorFields {
   /** The HTTP status. Null if no node answered. */
   readonly status?: number | null;
@@ -115,6 +127,8 @@ export interface KvErrorFields {
   readonly refusal?: RefusalJson | undefined;
   /** With `duplicate`: the index and the keys. */
   readonly duplicate?: Duplicate | undefined;
+  /** From an `updateMany` that has stopped midway. */
+  readonly progress?: UpdateProgress | undefined;
   readonly cause?: unknown;
 }
 
@@ -143,6 +157,7 @@ export class KvError<Code extends KvErrorCode = KvErrorCode> extends Error {
   declare readonly parts: readonly ShardPart[] | undefined;
   declare readonly refusal: RefusalJson | undefined;
   declare readonly duplicate: Duplicate | undefined;
+  declare readonly progress: UpdateProgress | undefined;
 
   constructor(code: Code, message: string, { status = null, ...fields }: KvErrorFields = {}) {
     const { cause, ...own } = fields;
@@ -197,6 +212,7 @@ export function errorWith<Code extends KvErrorCode>(
     parts: error.parts,
     refusal: error.refusal,
     duplicate: error.duplicate,
+    progress: error.progress,
     ...(error.cause === undefined ? {} : { cause: error.cause }),
     ...changes,
   });

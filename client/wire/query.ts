@@ -5,7 +5,8 @@
  *     { "where": { "org": "a", "due": { "lt": 5 }, "OR": [{ "KEY": "t1" }, { "labels": { "has": "bug" } }] },
  *       "orderBy": [{ "field": "due", "sort": "asc" }], "limit": 20 }
  *
- * Values compare as in an index: null, false, true, numbers, texts. A missing field, an array and an object count as null.
+ * Values sort as in an index: null, false, true, numbers, texts. A missing field is null. An array or an object equals no value,
+ * not even null, and fails a query that would sort, group or sum it.
  * A `key` in this file lacks the prefix of the query.
  */
 
@@ -58,6 +59,10 @@ export type StoredType = (typeof storedTypeNames)[number];
 
 export interface WireQuery extends Defaults {
   readonly where?: JsonObject | undefined;
+  /** No key with a slash matches. */
+  readonly flat?: boolean | undefined;
+  /** The names that each value of the store has. The query fails if a key with a slash matches and lacks one, because it belongs to another store. */
+  readonly required?: readonly string[] | undefined;
   /** The key breaks ties, in the direction of the last order. */
   readonly orderBy?: readonly Order[] | undefined;
   /** Without it, the query fails if a page cannot hold all matches. */
@@ -124,6 +129,22 @@ export class UnknownDefault extends Error {
 }
 
 type Reason = "unknownDefaults" | "storedTypes";
+
+/** A match does not fit the query. */
+export class BadValue extends Error {
+  /** The part of the query. */
+  readonly reason: string;
+
+  constructor(reason: string, message: string) {
+    super(message);
+    this.reason = reason;
+  }
+
+  /** The message for the row with this whole key. */
+  detailFor(key: string): string {
+    return `the value of ${JSON.stringify(key)} ${this.message}`;
+  }
+}
 
 export const isJsonObject = (value: unknown): value is JsonObject =>
   typeof value === "object" && value !== null && !Array.isArray(value);
@@ -202,7 +223,7 @@ function partReader(field: string, given: Defaults): Reader {
   );
 }
 
-/** Throws `BadQuery`. The reader throws `UnknownDefault`. */
+/** Throws `BadQuery`. The reader gives null for an array or an object, as an index does, and throws `UnknownDefault`. */
 export function fieldReader(field: string, defaults: Defaults = {}): Reader<Scalar> {
   if (field.includes("[]")) throw new BadQuery(`only \`has\` takes ${quoted(field)}`);
   const read = partReader(field, defaults);
@@ -228,7 +249,7 @@ export function compareScalars(a: Scalar, b: Scalar): number {
 /** `Unknown` is the third value of the logic, so a row that fails another test needs no default. */
 type Verdict = boolean | Unknown;
 type Test<Subject> = (subject: Subject, key: string) => Verdict;
-type Fold = (value: Scalar) => Scalar;
+type Fold = <Part>(part: Part) => Part | Scalar;
 
 /** `decisive` is false for "all", and true for "any". */
 function joined<Subject>(tests: readonly Test<Subject>[], decisive: boolean): Test<Subject> {
@@ -284,15 +305,15 @@ function operatorTest(name: string, given: unknown, fold: Fold): Test<unknown> {
   if (name === "in" || name === "notIn") {
     if (!Array.isArray(given) || given.length > queryLimits.listValues)
       throw new BadQuery(`\`${name}\` takes an array of at most ${queryLimits.listValues} values`);
-    const values = new Set(Array.from(given, (each) => fold(operandOf(each, name))));
+    const values = new Set<unknown>(Array.from(given, (each) => fold(operandOf(each, name))));
     const isWanted = name === "in";
-    return (part) => values.has(fold(scalarOf(part))) === isWanted;
+    return (part) => values.has(fold(part)) === isWanted;
   }
   const [rangeTest, textTest] = [rangeTests.get(name), textTests.get(name)];
   if (name !== "equals" && name !== "has" && !rangeTest && !textTest)
     throw new BadQuery(`${quoted(name)} is no operator`);
   const value = fold(operandOf(given, name));
-  if (name === "equals") return (part) => fold(scalarOf(part)) === value;
+  if (name === "equals") return (part) => fold(part) === value;
   if (value === null) throw new BadQuery(`\`${name}\` cannot take null`);
   if (rangeTest) {
     return (part) => {
@@ -307,15 +328,21 @@ function operatorTest(name: string, given: unknown, fold: Fold): Test<unknown> {
       throw new BadQuery(`\`${name}\` takes a text of at most ${queryLimits.textUnits} characters`);
     return (part) => typeof part === "string" && textTest(fold(part) as string, value);
   }
-  const isValue = (element: unknown): boolean => fold(scalarOf(element)) === value;
+  const isValue = (element: unknown): boolean => fold(element) === value;
   return (part) =>
     Array.isArray(part)
       ? part.some(isValue) || ((part.find((each) => each instanceof Unknown) as Unknown) ?? false)
       : isValue(part);
 }
 
+/** No request has this part. */
+export interface EvaluatedQuery extends WireQuery {
+  /** The query is the listing of an index, in which an array or an object counts as null. */
+  readonly isListing?: boolean;
+}
+
 /** Throws `BadQuery`. The matcher throws `UnknownDefault`. */
-export function matcherOf(query: WireQuery): Reader<boolean> {
+export function matcherOf(query: EvaluatedQuery): Reader<boolean> {
   let parts = 0;
   function countPart(): void {
     if (++parts > queryLimits.parts)
@@ -332,7 +359,9 @@ export function matcherOf(query: WireQuery): Reader<boolean> {
       if (name === "not") return negated(valueTest(field, operand, fold));
       if (name !== "has" && field.includes("[]"))
         throw new BadQuery(`only \`has\` takes ${quoted(field)}`);
-      return operatorTest(name, operand, fold);
+      const test = operatorTest(name, operand, fold);
+      if (query.isListing !== true || name === "has") return test;
+      return (part: unknown, key: string) => test(scalarOf(part), key);
     });
     if (tests.length === 0) throw new BadQuery(`${quoted(field)} has no test`);
     return joined(tests, false);
@@ -362,9 +391,38 @@ export function matcherOf(query: WireQuery): Reader<boolean> {
 
   const test = filterTest(query.where === undefined ? {} : query.where);
   return (row, key) => {
+    if (query.flat === true && key.includes("/")) return false;
     const verdict = test(row, key);
     if (typeof verdict === "boolean") return verdict;
     throw new UnknownDefault(verdict.field, verdict.reason);
+  };
+}
+
+/** Checks a match that would be in the result. The checker throws `BadValue`. */
+export function checkerOf(query: EvaluatedQuery): Reader<void> {
+  const { required = [], orderBy = [], totals: { by, sum } = {} } = query;
+  const used = [
+    ...(query.isListing === true ? [] : orderBy).map(({ field }) => ["orderBy", field] as const),
+    ...(by === undefined ? [] : [["by", by] as const]),
+    ...(sum === undefined ? [] : [["sum", sum] as const]),
+  ].map(([part, field]) => ({ part, field, read: partReader(field, query) }));
+  return (row, key) => {
+    const lacked = key.includes("/") ? required.find((it) => !Object.hasOwn(row, it)) : undefined;
+    if (lacked !== undefined)
+      throw new BadValue(
+        "required",
+        `lacks the required field ${quoted(lacked)}; if the key belongs to a nested store, set \`flat\`, or else repair the value`,
+      );
+    for (const { part, field, read } of used) {
+      const value = read(row, key);
+      const fits = part === "sum" ? typeof value === "number" : typeof value !== "object";
+      if (fits || value === null || value instanceof Unknown) continue;
+      const kind = part === "sum" ? "no number" : "an object or an array";
+      throw new BadValue(
+        part,
+        `has ${kind} in ${quoted(field)}, so \`${part}\` cannot use it; name another field, or leave such values out with the filter`,
+      );
+    }
   };
 }
 
@@ -453,6 +511,11 @@ const isTypeList = (types: unknown): boolean =>
   types.length <= storedTypeNames.length &&
   types.every((type) => storedTypeNames.includes(type as StoredType));
 
+const fieldNames = [
+  `an array of at most ${defaultsMax} fields`,
+  (value: unknown) => Array.isArray(value) && value.length <= defaultsMax && value.every(isText),
+] as const;
+
 const orderChecks: Checks = {
   field: fieldName,
   sort: oneOf("asc", "desc"),
@@ -462,6 +525,8 @@ const orderChecks: Checks = {
 
 const queryChecks: Checks = {
   where: ["an object", isJsonObject],
+  flat: flag,
+  required: fieldNames,
   orderBy: [
     `an array of at most ${queryLimits.orders} orders`,
     (value) => Array.isArray(value) && value.length <= queryLimits.orders,
@@ -470,10 +535,7 @@ const queryChecks: Checks = {
     `an object with at most ${defaultsMax} fields`,
     (value) => isJsonObject(value) && Object.keys(value).length <= defaultsMax,
   ],
-  unknownDefaults: [
-    `an array of at most ${defaultsMax} fields`,
-    (value) => Array.isArray(value) && value.length <= defaultsMax && value.every(isText),
-  ],
+  unknownDefaults: fieldNames,
   storedTypes: [
     `an object with at most ${defaultsMax} fields, each with some of ${storedTypeNames.join(", ")}`,
     (value) =>

@@ -13,10 +13,12 @@ import {
 const matches = (where: JsonObject, row: JsonObject, more = {}): boolean =>
   matcherOf(parseQuery({ where, ...more }))(row, "k1");
 
-test("a filter compares values as an index does", () => {
+test("a filter compares values of one type, and an object or an array is not null", () => {
   const row = { n: 5, text: "ΟΔΟΣ Ada", tags: ["x"], orders: [{ sku: 1 }], inner: { a: true } };
   for (const [where, expected] of [
-    [{ n: 5, "inner.a": true, missing: null, inner: null }, true],
+    [{ n: 5, "inner.a": true, missing: null }, true],
+    [{ OR: [{ inner: null }, { tags: null }, { inner: { in: [null] } }] }, false],
+    [{ inner: { not: null }, tags: { notIn: [null, "x"] } }, true],
     [{ n: { gte: 5, lt: 6 } }, true],
     [{ n: { lt: "6" } }, false],
     [{ missing: { not: "ada", notIn: [1] } }, true],

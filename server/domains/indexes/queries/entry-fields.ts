@@ -1,10 +1,10 @@
 /** Reads the values of fields back from an entry of an index (`../state/field-encoding.ts`). */
 
-import type { JsonObject, Scalar } from "../../../../client/wire/query.ts";
+import type { JsonObject, Scalar, WireQuery } from "../../../../client/wire/query.ts";
 import type { Row } from "../../../state/commands/row.ts";
 import type { FieldIndex } from "../state/index-list.ts";
 import { entriesPrefix } from "../state/index-rows.ts";
-import { fitsEntry } from "./required-tests.ts";
+import { fieldsIn, fitsEntry } from "./required-tests.ts";
 
 const double = new DataView(new ArrayBuffer(8));
 
@@ -37,18 +37,22 @@ const isExact = (value: Scalar): boolean =>
 
 /** For each entry, an object with the indexed fields. Null if an entry does not tell what a query sees in a field. */
 export function objectsOfEntries(
-  { id, paths }: FieldIndex,
+  { id, fields, paths }: FieldIndex,
   entries: readonly Row[],
-  hasDefaults: boolean,
+  { where, totals }: WireQuery,
 ): JsonObject[] | null {
   const start = entriesPrefix(id).length;
+  const read = new Set([...fieldsIn(where).keys(), totals?.by, totals?.sum]);
+  // Null may stand for a default, an array or an object.
+  const tells = (value: Scalar, at: number): boolean =>
+    value === null ? !read.has(fields[at]) : isExact(value);
   const objects: JsonObject[] = [];
   let [before, object] = ["", {} as Record<string, unknown>];
   for (const { key } of entries) {
     const encoded = key.slice(start, key.lastIndexOf("\0"));
     if (encoded !== before) {
       const values = decodeFields(encoded);
-      if (!values?.every(isExact) || (hasDefaults && values.includes(null))) return null;
+      if (!values?.every(tells)) return null;
       [before, object] = [encoded, Object.create(null) as typeof object];
       for (const [at, path] of paths.entries()) {
         let holder = object;

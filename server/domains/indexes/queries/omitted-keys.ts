@@ -3,6 +3,7 @@
  * index only while its prefix has no such key.
  *
  * The state does not record that. The first query of a prefix searches its keys, and the replica then follows their changes.
+ * Queries wait only for the first slices. Until a longer search ends, they can miss an omitted key, as the index's own reads do.
  */
 
 import type { Following } from "../../../api/access/replica-access.ts";
@@ -24,10 +25,11 @@ export interface Omission {
 }
 
 interface Search extends Omission {
+  /** Settles at the end of the search, or after its first slices. */
   done?: Promise<Result<object>>;
 }
 
-const sliceKeys = 4_096;
+const [sliceKeys, awaitedSlices] = [4_096, 4];
 /** The processor time for a slice is below this. */
 const sliceMsMax = 20;
 
@@ -56,10 +58,25 @@ export class OmittedKeys implements KeyFollower {
       if (this.#searches.size >= fieldIndexesMax) this.#forget(oldest);
       this.#searches.set(prefix, (search = { key: null, isOutdated: false }));
     }
-    const done = await (search.done ??= this.#search(prefix, search));
-    if (done.ok) return { ok: true, omission: search };
-    if (!search.isOutdated) this.#forget(prefix);
-    return done;
+    const done = await (search.done ??= this.#begin(prefix, search));
+    return done.ok ? { ok: true, omission: search } : done;
+  }
+
+  /** After a failure, the next query begins a new search. */
+  #begin(prefix: string, search: Search): Promise<Result<object>> {
+    const { promise, resolve, reject } = Promise.withResolvers<Result<object>>();
+    const forget = (): void => void (search.isOutdated || this.#forget(prefix));
+    this.#search(prefix, search, () => resolve({ ok: true })).then(
+      (result) => {
+        if (!result.ok) forget();
+        return resolve(result);
+      },
+      (error: unknown) => {
+        forget();
+        reject(error);
+      },
+    );
+    return promise;
   }
 
   changed(key: string, row: Row | null): void {
@@ -80,13 +97,15 @@ export class OmittedKeys implements KeyFollower {
     this.#searches.delete(prefix);
   }
 
-  async #search(prefix: string, search: Search): Promise<Result<object>> {
+  async #search(prefix: string, search: Search, release: () => void): Promise<Result<object>> {
     const { scans } = this.#access.responses;
     const share = scans.open();
     const shape = { limit: sliceKeys, goneMax: sliceKeys, bytesMax: 256 << 10, groups: null };
     const parts = { keysOnly: true, indexOnly: true, onlyKeys: true, after: null, reverse: false };
     try {
-      for (let [range, isLong] = [rangeOf({ prefix }), false]; ; isLong = true) {
+      for (let [range, slices] = [rangeOf({ prefix }), 0]; ; slices++) {
+        const isLong = slices >= awaitedSlices;
+        if (isLong) release();
         const stop = isLong ? await share.nextSlice() : null;
         if (stop !== null) return stop;
         const spend = isLong && scans.time();

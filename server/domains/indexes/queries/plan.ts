@@ -6,6 +6,7 @@
  * passed the end of the page in those terms.
  *
  * An index has null for a missing field, but the query sees a default there. So the entries with null get runs of their own.
+ * It also has null for an array or an object, which the filter tells from null.
  */
 
 import { Buffer } from "node:buffer";
@@ -14,6 +15,7 @@ import {
   isConnective,
   keyField,
   queryLimits,
+  type EvaluatedQuery,
   type Order,
   type Scalar,
   type WireQuery,
@@ -36,7 +38,7 @@ import {
   type Tests,
 } from "./required-tests.ts";
 
-export interface PrefixQuery extends WireQuery {
+export interface PrefixQuery extends EvaluatedQuery {
   readonly prefix: string;
 }
 
@@ -148,7 +150,10 @@ function runsOf(index: FieldIndex, fixed: Fixed, query: WireQuery, tests?: Tests
   if (bounds === null && others.depth === whole.depth) return [whole];
   const shown = shownForNull(next, query);
   const nullRun = (seen?: Scalar): Run => runOf(fixing(fixed, next, null, seen), { index, query });
-  const wanted = shown === "unknown" ? [undefined] : shown.filter((each) => passes(each, tests));
+  // An array or an object passes no bound, but may pass a test that null fails.
+  const mayPass = (value: Scalar): boolean =>
+    (value === null && bounds === null) || passes(value, tests);
+  const wanted = shown === "unknown" ? [undefined] : shown.filter(mayPass);
   const ofNull = wanted.map(nullRun);
   const canShare = ofNull.every(({ leads }) => leads.length > whole.leads.length);
   return [

@@ -16,6 +16,8 @@
 
 import { isProgressOrReceipt, mayBeInQueue } from "../../../../client/wire/queue-data.ts";
 import {
+  BadValue,
+  checkerOf,
   fieldReader,
   matcherOf,
   orderOf,
@@ -49,7 +51,6 @@ import { entriesPrefix, entryKey, keyOfEntry } from "../state/index-rows.ts";
 import { objectsOfEntries } from "./entry-fields.ts";
 import type { Plan, PrefixQuery, Run } from "./plan.ts";
 import { QueueData } from "./queue-data.ts";
-import { hasDefaults } from "./required-tests.ts";
 import { mayHaveTexts, requiredTextsOf } from "./required-texts.ts";
 import { Page, resultBytesMax, tooLarge, Totals } from "./results.ts";
 import { compareStart, conditionOf, emptyRange, nullsOf, rangeToScan } from "./run-range.ts";
@@ -104,7 +105,10 @@ export const replacedState = staleFailure(
   "this node has replaced its data during the query; retry",
 );
 
-const unknowable = (key: string, doubt: UnknownDefault): Failure =>
+/** The reason why a value fails the query. */
+type Doubt = UnknownDefault | BadValue;
+
+const unknowable = (key: string, doubt: Doubt): Failure =>
   conflict(doubt.detailFor(key), doubt.reason);
 
 interface RunState {
@@ -116,10 +120,10 @@ interface RunState {
   count: number;
 }
 
-/** A row whose match depends on an unknown default fails the query only if it stays on the page. */
+/** A row with a doubt fails the query only if it stays on the page. */
 interface Match {
   readonly row: Row;
-  readonly doubt: UnknownDefault | null;
+  readonly doubt: Doubt | null;
 }
 
 const isEmpty = ({ start, end }: KeyRange): boolean => compareKeys(start, end) >= 0;
@@ -158,6 +162,7 @@ class Scan implements KeyFollower {
   readonly #plan: Plan;
   readonly #options: ScanOptions;
   readonly #matches: ReturnType<typeof matcherOf>;
+  readonly #check: ReturnType<typeof checkerOf>;
   readonly #texts: readonly Uint8Array[];
   readonly #order: RowOrder;
   readonly #by: ReturnType<typeof fieldReader> | null;
@@ -183,6 +188,7 @@ class Scan implements KeyFollower {
     this.#plan = plan;
     this.#options = options;
     this.#matches = matcherOf(query);
+    this.#check = checkerOf(query);
     this.#texts = requiredTextsOf(query, plan.narrowing);
     const order = (this.#order = orderOf(query));
     const reader = (field?: string) => (field === undefined ? null : fieldReader(field, query));
@@ -377,9 +383,8 @@ class Scan implements KeyFollower {
     this.#work += rowsPerSlice + (rest === null ? 0 : sliceRows);
 
     if (indexOnly && index !== null) {
-      const needsNulls = hasDefaults(this.#query) || this.#query.storedTypes !== undefined;
-      const objects = objectsOfEntries(index, rows, needsNulls);
-      if (objects === null || rows.some(({ key }) => mayBeInQueue(keyOfEntry(key)))) {
+      const objects = objectsOfEntries(index, rows, this.#query);
+      if (objects === null || rows.some(({ key }) => this.#needsValue(keyOfEntry(key)))) {
         this.#changedKeys = null;
         return { ok: true, passed: null };
       }
@@ -407,6 +412,12 @@ class Scan implements KeyFollower {
     const isDone = !more || (rest === null && passed === null);
     state.left = isDone ? emptyRange : (rest ?? rangeBehind(state.left, passed as string, reverse));
     return { ok: true, passed };
+  }
+
+  /** Whether only the value tells if the key belongs to a queue or to a nested store. */
+  #needsValue(key: string): boolean {
+    const { prefix, required } = this.#query;
+    return mayBeInQueue(key) || (required !== undefined && key.includes("/", prefix.length));
   }
 
   /** Takes the replaced rows that the scan has not passed. Returns the keys of all replaced rows. */
@@ -462,10 +473,11 @@ class Scan implements KeyFollower {
     const name = key.slice(this.#query.prefix.length);
     try {
       if (!this.#matches(object, name)) return;
+      this.#check(object, name);
       const part = this.#summed?.(object, name);
       this.#totals?.add(this.#by?.(object, name) ?? null, 1, typeof part === "number" ? part : 0);
     } catch (error) {
-      this.#fail(unknowable(key, unknownDefaultIn(error)));
+      this.#fail(unknowable(key, doubtIn(error)));
     }
   }
 
@@ -475,18 +487,18 @@ class Scan implements KeyFollower {
     const order = this.#order;
     const { after } = this.#options;
     let isMatch = true;
-    let doubt: UnknownDefault | null = null;
+    let doubt: Doubt | null = null;
     try {
       isMatch = this.#matches(object, name);
     } catch (error) {
-      doubt = unknownDefaultIn(error);
+      doubt = doubtIn(error);
     }
     if (!isMatch && !this.#mayEnd(run)) return false;
     let place: Place;
     try {
       place = order.placeOf(object, name);
     } catch (error) {
-      if (isMatch) this.#fail(unknowable(key, unknownDefaultIn(error)));
+      if (isMatch) this.#fail(unknowable(key, doubtIn(error)));
       return false;
     }
     const isOwn = run.isShared !== true || run.leads.every((lead, at) => lead === place[at]);
@@ -495,8 +507,14 @@ class Scan implements KeyFollower {
       isOwn &&
       page.admits(place) &&
       (after === null || order.compare(place, after) > 0)
-    )
+    ) {
+      try {
+        this.#check(object, name);
+      } catch (error) {
+        doubt = doubtIn(error);
+      }
       page.add({ row: row.key === key ? row : { ...row, key }, doubt }, place, bytesOf(row));
+    }
     if (!this.#mayEnd(run)) return false;
     const sorted: Scalar[] = [...run.leads, ...place.slice(run.leads.length, run.depth)];
     const side = compareStart(order, sorted, page.bound as Place);
@@ -504,7 +522,7 @@ class Scan implements KeyFollower {
   }
 }
 
-function unknownDefaultIn(error: unknown): UnknownDefault {
-  if (error instanceof UnknownDefault) return error;
+function doubtIn(error: unknown): Doubt {
+  if (error instanceof UnknownDefault || error instanceof BadValue) return error;
   throw error;
 }

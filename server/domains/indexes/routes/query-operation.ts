@@ -84,6 +84,11 @@ const queryBodyFields = {
     jsonObject,
     "Fields, each with a value or with operators: `equals`, `not`, `in`, `notIn`, `lt`, `lte`, `gt`, `gte`, `startsWith`, `endsWith`, `contains`, `has`, and `mode`. `AND`, `OR` and `NOT` take filters. `KEY` is the key after the prefix.",
   ),
+  flat: optionalField(v.boolean(), "No key with a slash after the prefix matches."),
+  required: optionalField(
+    texts,
+    "The query fails if a match with a slash after the prefix lacks one of these names.",
+  ),
   orderBy: optionalField(v.array(orderSchema), "The key breaks ties."),
   limit: optionalField(natural, `At most ${queryLimits.rows}. Without it, more matches fail.`),
   cursor: optionalField(v.string(), "`next` of the page before, or the `cursor` of a row."),
@@ -137,7 +142,7 @@ export const runQuery = operation({
   body: { component: "Query", fields: queryBodyFields, parse: queryInBody },
   answer: recentKind("The matches, or their totals.", responseSchema),
   errors: {
-    409: "A value lacks a field of `unknownDefaults`, or has a type outside of `storedTypes`.",
+    409: "A value lacks a field of `unknownDefaults` or `required`, or does not fit `storedTypes`, `orderBy`, `by` or `sum`.",
     413: "The query reads more than `scanMax` keys, or its result is too large.",
   },
   rightKind: "read",
@@ -151,7 +156,7 @@ export const runQuery = operation({
       const { advisedIndex: fields, ...failure } = found as AdvisedFailure;
       if (fields === undefined) return failure;
       const advice = creationAdvice(
-        { prefix: query.prefix, fields, flat: false },
+        { prefix: query.prefix, fields, flat: query.flat === true },
         call.node.keyspace,
       );
       return { ...failure, detail: `${failure.detail}; ${advice}` };

@@ -101,6 +101,8 @@ export interface CheckedValue {
 export interface IndexRules {
   readonly limits: IndexLimits;
   readonly objectIn: typeof objectIn;
+  /** Whether `keyOfQueue` applies to each entry with a value. A transaction that queries the index would miss such a put. */
+  readonly guardsEntries: boolean;
   /** Null if a strict index can know all claims of the value. */
   readonly unreadable: (
     fieldIndex: FieldIndex,
@@ -111,6 +113,7 @@ export interface IndexRules {
 export const indexRules: IndexRules = {
   limits: { countMax: fieldIndexesMax, bytesMax: definitionsBytesMax },
   objectIn,
+  guardsEntries: true,
   unreadable({ unique, paths }, { object }) {
     const at = unique === true && object !== null ? uncomparableFieldOf(object, paths) : -1;
     return at < 0 ? null : { reason: "uncomparable", numbers: [BigInt(at)] };
@@ -232,15 +235,18 @@ class StrictIndexes implements ValueChecks {
   }
 
   rejectionOfName(key: string, value: Uint8Array): Rejection | null {
-    const object =
-      isOwnKeyOfQueue(key) && jobOfKey(key) === null ? this.#rules.objectIn(value) : null;
+    if (!isOwnKeyOfQueue(key)) return null;
+    const guardsEntries = this.#rules.guardsEntries && !isJobState(value);
+    const object = guardsEntries || jobOfKey(key) === null ? this.#rules.objectIn(value) : null;
     // A worker replaces the placeholder of its result.
     if (object === null || pendingMsIn(this.#rows.get(key)?.contentType) !== null) return null;
     // The settings of a queue are puts too.
     if (mayBeJobState(key) && Object.values(object).every(Number.isInteger)) return null;
+    const isGuarded = (tuple: IndexedTuple): boolean =>
+      guardsEntries ? tuple.values.some((each) => each !== null) : isClaim(tuple);
     const isEvaded = (each: FieldIndex): boolean =>
       selects(each, key) &&
-      tuplesOf(object, each.paths).some((tuple) => arrayFieldOf(each) >= 0 || isClaim(tuple));
+      tuplesOf(object, each.paths).some((tuple) => arrayFieldOf(each) >= 0 || isGuarded(tuple));
     return this.#list.strict.some(isEvaded) ? { reason: "keyOfQueue", key, numbers: [] } : null;
   }
 

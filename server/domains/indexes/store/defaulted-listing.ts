@@ -102,9 +102,16 @@ export function filterOf(listing: IndexQuery): PrefixQuery {
   const next = fields[equals.length] as string;
   if (start !== undefined) tests.push({ [next]: { gte: start } });
   if (end !== undefined) tests.push({ [next]: { lt: end } });
-  if (flat) tests.push({ [keyField]: { not: { contains: "/" } } });
   const scanMax = Number.MAX_SAFE_INTEGER;
-  return { prefix, where: { AND: tests }, defaults, unknownDefaults: unknown_defaults, scanMax };
+  return {
+    prefix,
+    flat,
+    isListing: true,
+    where: { AND: tests },
+    defaults,
+    unknownDefaults: unknown_defaults,
+    scanMax,
+  };
 }
 
 /** The fields after those of `equals`, or the key if all fields have a value. */

@@ -246,7 +246,8 @@ export class ReplicaIndexes implements IndexPort {
     for (let seen = first; ;) {
       // A flat index lacks some keys of its prefix.
       const indexes = seen.indexes.filter(
-        ({ prefix, isReady, flat }) => prefix === query.prefix && isReady && !flat,
+        ({ prefix, isReady, flat }) =>
+          prefix === query.prefix && isReady && (!flat || query.flat === true),
       );
       const scope = { indexes, after, minRevision: seen.revision, signal: options.signal };
       const omittedKeys = this.#omittedKeys;

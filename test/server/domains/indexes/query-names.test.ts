@@ -102,4 +102,21 @@ test("a strict index serves a query only while it omits no key of the prefix", a
   assert.equal(await found(store, { where: { n: null } }), ["null", "ci/job/9.done"]);
 });
 
+test("the first query through a strict index does not wait for all keys of a large prefix", async () => {
+  const store = new TestStore();
+  await store.ports.indexes.create({ prefix: "ci/", fields: ["n"], flat: false, unique: true });
+  store.set("ci/a", bytesOf({ n: 1 }));
+  const read: ReplicaAccess["read"] = async (query, options) => {
+    const result = await store.access.read(query, options);
+    if (query.type !== "list" || !query.keysOnly || !result.ok) return result;
+    // The prefix seems to have further keys, for 12 slices.
+    if (++slices > 12) return result;
+    return { ...result, answer: { ...result.answer, more: true, last: "ci/a" } } as typeof result;
+  };
+  let slices = 0;
+  const indexes = port.create({ ...store.access, read });
+  assert.equal(await found(store, { where: { n: 1 } }, indexes), ["n", "ci/a"]);
+  assert.ok(slices <= 8, `${slices} slices`);
+});
+
 test.run();

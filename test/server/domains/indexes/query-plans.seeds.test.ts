@@ -67,9 +67,7 @@ test("a plan never changes a result", async () => {
 test("under writes, a result shows the instant at which its scan began", async () => {
   for (const [seed, indexes] of indexSets.entries()) {
     const { store, random, values, write } = await scene(10 + seed, indexes);
-    const ready = indexListOf(store.rows.get(indexListKey) ?? null).indexes.filter(
-      ({ flat }) => !flat,
-    );
+    const ready = indexListOf(store.rows.get(indexListKey) ?? null).indexes;
     let before = values;
     const access: ScanAccess = {
       ...store.access,
@@ -88,15 +86,17 @@ test("under writes, a result shows the instant at which its scan began", async (
     for (let round = 0; round < rounds / 3; round++) {
       const query = { ...random.query(), unknownDefaults: [], prefix };
       const found = await findMatches(access, query, {
-        indexes: ready,
+        indexes: ready.filter(({ flat }) => !flat || query.flat),
         minRevision: 0,
         after: null,
         signal: undefined,
       });
-      assert.ok(found.ok);
+      const expected = expectedOf(query, before, query.limit);
+      assert.is(found.ok, expected !== "unknown", JSON.stringify(query));
+      if (!found.ok) continue;
       const totals = found.totals?.result();
       const shown = totals?.ok ? totals.totals : namesIn(found.rows.map(({ row }) => row));
-      assert.equal(shown, expectedOf(query, before).slice(0, query.limit), JSON.stringify(query));
+      assert.equal(shown, expected, JSON.stringify(query));
       for (const { row } of found.rows)
         assert.equal(JSON.parse(Buffer.from(row.value).toString()), before.get(row.key.slice(2)));
     }
@@ -108,8 +108,9 @@ test("the conditions of a query hold at once, and fail before its result changes
     const { ask, random, values, write, run } = await scene(20 + seed, indexes);
     for (let round = 0; round < rounds / 3; round++) {
       const query = { ...random.query(), unknownDefaults: [], conditions: true };
-      const resultNow = () => JSON.stringify(expectedOf(query, values).slice(0, query.limit));
+      const resultNow = () => JSON.stringify(expectedOf(query, values, query.limit));
       const [page, result] = [await run(query), resultNow()];
+      if (page === null && result === '"unknown"') continue;
       assert.is(JSON.stringify(page?.totals ?? namesIn(page?.rows ?? [])), result);
       const holds = async () => {
         const done = await ask(

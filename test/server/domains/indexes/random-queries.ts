@@ -2,6 +2,8 @@
 
 import {
   compareScalars,
+  BadValue,
+  checkerOf,
   fieldReader,
   matcherOf,
   orderOf,
@@ -77,12 +79,14 @@ export class RandomQueries {
 
   value(name: string): JsonObject {
     const maybe = () => (this.#once(4) ? undefined : this.#scalar());
+    // Only some keys have them, so that a query can leave them out. A unique index rejects them in `b`.
+    const any = () => (name.startsWith("😀") && this.#once(3) ? this.pick([{}, [], [0]]) : maybe());
     return JSON.parse(
       JSON.stringify({
         id: name,
-        a: maybe(),
+        a: any(),
         b: maybe(),
-        c: this.#once(4) ? maybe() : { d: maybe() },
+        c: this.#once(4) ? maybe() : { d: any() },
         n: this.pick([1, 2, 0.25]),
         tags: this.#once(4) ? maybe() : this.#some(3, () => this.#scalar()),
         items: this.#some(2, () => ({ sku: maybe() })),
@@ -106,7 +110,8 @@ export class RandomQueries {
 
   #part(): [string, unknown] {
     const has = () => ({ has: this.#scalar() ?? 0 });
-    if (this.#once(6)) return [this.pick(["tags", "items[].sku"]), has()];
+    if (this.#once(6)) return [this.pick(["tags", "tags", "items[].sku", "a"]), has()];
+    if (this.#once(8)) return [this.pick(["a", "c.d"]), this.pick([null, { not: null }])];
     if (this.#once(6)) return [this.pick(["KEY", "id"]), this.#tests(() => this.name())];
     if (this.#once(8))
       return [this.pick(["AND", "OR", "NOT"]), this.#some(2, () => this.#filter())];
@@ -124,14 +129,17 @@ export class RandomQueries {
 
   query(): WireQuery {
     const filter = {
-      where: this.#filter(),
+      where: this.#once(3)
+        ? this.#filter()
+        : { AND: [this.#filter(), { KEY: { not: { gte: "😀" } } }] },
+      ...(this.#once(5) && { flat: true }),
       ...(this.#once(2) && { defaults: this.defaults() }),
       ...(this.#once(10) && { unknownDefaults: [this.pick([...fields, "c", "tags"])] }),
     };
     if (this.#once(4)) {
       const totals = {
         by: this.pick([undefined, ...fields]),
-        sum: this.pick([undefined, "n", "a"]),
+        sum: this.pick([undefined, undefined, "n", "n", "a"]),
       };
       return { ...filter, totals };
     }
@@ -160,15 +168,25 @@ export class RandomQueries {
   }
 }
 
-/** All matching names in their order, or the totals. "unknown" if a value depends on an unknown default. */
-export function expectedOf(query: WireQuery, values: ReadonlyMap<string, JsonObject>) {
+/** All matching names in their order, or the totals. "unknown" if a value depends on an unknown default, or does not fit the query. */
+export function expectedOf(
+  query: WireQuery,
+  values: ReadonlyMap<string, JsonObject>,
+  limit = Infinity,
+) {
   const [matches, { placeOf, compare }] = [matcherOf(query), orderOf(query)];
   try {
     const found = [...values].filter(([name, value]) => matches(value, name));
     if (query.totals === undefined) {
       const places = found.map(([name, value]) => placeOf(value, name));
-      return places.sort(compare).map((place) => place.at(-1) as string);
+      const names = places
+        .sort(compare)
+        .slice(0, limit)
+        .map((place) => place.at(-1) as string);
+      for (const name of names) checkerOf(query)(values.get(name) as JsonObject, name);
+      return names;
     }
+    for (const [name, value] of found) checkerOf(query)(value, name);
     const { by, sum } = query.totals;
     const read = (field: string | undefined, [name, value]: [string, JsonObject]) =>
       field === undefined ? null : fieldReader(field, query)(value, name);
@@ -182,7 +200,7 @@ export function expectedOf(query: WireQuery, values: ReadonlyMap<string, JsonObj
         .reduce<number>((all, n) => all + (typeof n === "number" ? n : 0), 0),
     })).sort((a, b) => compareScalars(a.value, b.value));
   } catch (error) {
-    if (error instanceof UnknownDefault) return "unknown";
+    if (error instanceof UnknownDefault || error instanceof BadValue) return "unknown";
     throw error;
   }
 }

@@ -3,7 +3,14 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { z } from "zod";
-import { connect, json, op, skip, type Client } from "../../../../../client/client.ts";
+import {
+  connect,
+  json,
+  op,
+  skip,
+  type Client,
+  type KvError,
+} from "../../../../../client/client.ts";
 import { progressName } from "../../../../../client/queries/finished-keys.ts";
 import { shardKeyOf } from "../../../../../client/wire/shard-key.ts";
 import { simulate } from "../../../../../lab/simulate.ts";
@@ -157,6 +164,31 @@ test("no unset value widens the call, and an error after a batch has the outcome
     await kv.put(`task/${keyAt(32)}`, { org: "a", points: "many" });
     const { code, key, outcome } = await kvErrorOf(tasks.updateMany({ where }, raise));
     assert.equal([code, key, outcome], ["undecodable", "task/0032", "unknown"]);
+  }));
+
+test("a call that stops midway tells its count, and how to change each other key once", () =>
+  withStore(async (kv) => {
+    const tasks = tasksOf(kv);
+    await fill(kv, 70);
+    await kv.put(`task/${keyAt(40)}`, { org: "a", points: "many" });
+    const first = await kvErrorOf(tasks.updateMany({ where }, raise));
+    assert.match(first.message, /has changed 32 keys.*op\.gte\("0032"\)/);
+    await tasks.put(keyAt(40), { org: "a", points: 0 });
+    const rest = ({ progress }: KvError) => ({
+      where: { ...where, KEY: op.gte(progress?.from ?? "").notIn(progress?.passed ?? []) },
+    });
+    const cause = new Error("no mail");
+    const second = await kvErrorOf(
+      tasks.updateMany(rest(first), (task, _, key) =>
+        key < "0069" ? raise(task) : Promise.reject(cause),
+      ),
+    );
+    assert.equal([second.code, second.cause, second.progress?.count], ["aborted", cause, 32]);
+    assert.equal(await tasks.updateMany(rest(second), raise), { count: 6 });
+    assert.equal(await pointsIn(kv), { 1: 70 });
+    await kv.put(`task/${keyAt(40)}`, { org: "a" });
+    const withId = await kvErrorOf(tasks.updateMany({ where, id: "x" }, raise));
+    assert.match(withId.message, /has changed 32 keys.*repeat the call with its `id`/);
   }));
 
 for (const fault of ["a crash before", "a crash after", "a lost response of"])

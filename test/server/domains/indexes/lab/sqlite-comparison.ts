@@ -20,12 +20,13 @@ const Task = z.object({
   archived: z.boolean().default(false),
   due: z.coerce.date().optional(),
   labels: z.array(z.string()).default([]),
+  owner: z.object({ id: z.string() }).nullish(),
   view: z.object({ theme: z.string().default("light") }).prefault({}),
 });
 type Tasks = TypedStore<z.output<typeof Task>>;
 
 const table = `CREATE TABLE task (KEY TEXT PRIMARY KEY, org TEXT, status TEXT DEFAULT 'todo', assignee TEXT, points REAL DEFAULT 3,
-  title TEXT, archived INTEGER DEFAULT 0, due TEXT, labels TEXT DEFAULT '[]', "view.theme" TEXT DEFAULT 'light')`;
+  title TEXT, archived INTEGER DEFAULT 0, due TEXT, labels TEXT DEFAULT '[]', owner TEXT, "view.theme" TEXT DEFAULT 'light')`;
 
 type Value = string | number | boolean | Date;
 
@@ -50,6 +51,7 @@ const indexes = [
   ["points", "view.theme"],
   ["status", "archived", "title"],
   ["view.theme"],
+  ["owner"],
   ["org", "labels[]"],
 ] as const;
 
@@ -63,7 +65,7 @@ const sqlValueOf = (value: unknown): SQLInputValue =>
     ? Number(value)
     : value instanceof Date
       ? value.toISOString()
-      : Array.isArray(value)
+      : typeof value === "object" && value !== null
         ? JSON.stringify(value)
         : (value as SQLInputValue);
 
@@ -81,6 +83,7 @@ async function putTask({ kv, model, random }: Scene, key: string): Promise<void>
     row[field] = isNull ? null : valueOf(random, field);
   }
   if (!chance(random, 3)) row["labels"] = some(random, 3, () => random.pick(labels));
+  if (!chance(random, 3)) row["owner"] = chance(random, 2) ? null : { id: "ada" };
   const columns = Object.keys(row).map((name) => `, "${name}"`);
   model
     .prepare(`REPLACE INTO task (KEY${columns.join("")}) VALUES (?${", ?".repeat(columns.length)})`)
@@ -130,6 +133,14 @@ function drawFilter(random: Random, depth = 0): [where: object, sql: string] {
       parts.set(
         field,
         chance(random, 8) ? [skip, "1"] : [given, `"${field}" IS ${literal(value)}`],
+      );
+    } else if (kind === 3) {
+      const name = random.pick(["owner", "owner", "labels"]);
+      parts.set(
+        name,
+        chance(random, 2)
+          ? [op.isNull(), `${name} IS NULL`]
+          : [op.isNotNull(), `${name} IS NOT NULL`],
       );
     } else if (kind < 7) parts.set(field, drawTest(random, field));
     else if (kind === 7) parts.set("labels", [op.has(label), `instr(labels, '"${label}"') > 0`]);
@@ -216,7 +227,7 @@ async function compareTotals(scene: Scene): Promise<void> {
 /** The reads of an index itself. */
 async function compareIndex(scene: Scene): Promise<void> {
   const { kv, tasks, random, shards } = scene;
-  const names = random.pick(indexes.slice(0, -1)) as readonly Field[];
+  const names = random.pick(indexes.slice(0, -2)) as readonly Field[];
   const draw = (field: Field) =>
     JSON.parse(JSON.stringify(valueOf(random, field))) as Exclude<Value, Date>;
   const equals = names.slice(0, random.below(names.length + 1)).map(draw);
@@ -266,7 +277,8 @@ export function compareWithSqlite({ seed, shards, rounds, keys }: Comparison): P
       await Promise.all(Array.from({ length: keys }, (_, at) => putTask(scene, `${at}`)));
       let indexed = 0;
       for (let round = 0; round < rounds; round++) {
-        if (round === rounds / 2) await Promise.all(indexes.map((it) => tasks.index(it).create()));
+        if (round === rounds / 2)
+          await Promise.all(indexes.map((it) => tasks.index(it as unknown as ["org"]).create()));
         await putTask(scene, `${random.below(keys + 20)}`);
         indexed += Number(await comparePages(scene));
         await compareTotals(scene);
