@@ -113,7 +113,7 @@ export class OmittedKeys implements KeyFollower {
         const found = await this.#access.read(asked, { level: "local" });
         if (spend) spend(sliceMsMax);
         if (!found.ok) return found;
-        assert(found.answer.type === "list", "the result is that of a list");
+        assert(found.answer.type === "list", "a list has a result of its type");
         const { rows, more, last, rest } = found.answer;
         search.key ??= rows.find(({ key }) => isOwnKeyOfQueue(key))?.key ?? null;
         if (search.key !== null) return { ok: true };

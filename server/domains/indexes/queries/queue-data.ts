@@ -60,7 +60,7 @@ export class QueueData {
     for (const name of [...(this.#isMigrated === null ? markKeys : []), ...neighboursOf(key)]) {
       const found = await this.#access.read({ type: "get", key: name }, { level: "local" });
       if (!found.ok) return found;
-      assert(found.answer.type === "get", "the result is that of a get");
+      assert(found.answer.type === "get", "a get has a result of its type");
       const stored = found.answer.row;
       const isOld = stored !== null && stored.revision <= revision;
       rows.set(name, isOld ? stored : (this.#replaced.get(name) ?? null));

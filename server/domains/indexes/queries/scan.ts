@@ -364,7 +364,7 @@ class Scan implements KeyFollower {
       { level: "local" },
     );
     if (!found.ok) return found;
-    assert(found.answer.type === "list", "the result is that of a list");
+    assert(found.answer.type === "list", "a list has a result of its type");
     const { rows, more, last: passed, rest } = found.answer;
     // Writes may replace further rows meanwhile.
     for (let left = indexOnly ? [] : rows; ; left = []) {

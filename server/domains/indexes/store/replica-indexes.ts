@@ -353,7 +353,7 @@ export class ReplicaIndexes implements IndexPort {
     const found = await this.#options.read({ type: "get", key }, options);
     if (!found.ok) return found;
     const { answer, meta, revision } = found;
-    assert(answer.type === "get", "the result is that of a get");
+    assert(answer.type === "get", "a get has a result of its type");
     return { ok: true, row: answer.row, meta, revision } as const;
   }
 }
