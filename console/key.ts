@@ -64,7 +64,8 @@ interface SeenKey {
 function currentKey(view: OpenView, key: string): Child[] {
   /** Tells how the key came to its present revision. */
   const news = h("div");
-  const [area, factList] = [h("div"), h("dl.facts")];
+  const [area, factList, jobs] = [h("div"), h("dl.facts"), h("div")];
+  const folder = folderOf(key);
   const selection = { ...onlyKey(key), level: view.query.get("level") };
   let seen: SeenKey | undefined;
   let isEditing = false;
@@ -105,7 +106,11 @@ function currentKey(view: OpenView, key: string): Child[] {
     const before = seen;
     seen = found;
     if (row !== null) refresh(factList, ...facts(row, true));
-    if (before === undefined) return draftAt(draftPlace(key)) ? edit() : draw(found);
+    if (before === undefined) {
+      // A key that the token may not read causes no search.
+      replace(jobs, jobsNote(view, key.slice(folder.length), folder));
+      return draftAt(draftPlace(key)) ? edit() : draw(found);
+    }
     if (row?.revision === before.row?.revision) return;
     if (!isEditing) draw(found);
     if (row?.revision === writtenRevision) return;
@@ -143,9 +148,8 @@ function currentKey(view: OpenView, key: string): Child[] {
   };
 
   const look = view.follow({ read, show, pauseMs: pollMs });
-  const folder = folderOf(key);
   // The note arrives late, so it stands where it moves no button.
-  return [news, area, jobsNote(view, key.slice(folder.length), folder)];
+  return [news, area, jobs];
 }
 
 /** A key of the past has no time left. */
