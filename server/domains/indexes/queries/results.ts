@@ -47,7 +47,7 @@ export class Page<Item> {
     return this.end ?? (this.#looksAhead ? null : (this.items[this.#limit - 1]?.place ?? null));
   }
 
-  /** The place after which the next page begins. Null if there is none, or if the query has not asked. */
+  /** The place after which the next page begins. Null on the last page, or if the query has not asked. */
   get next(): Place | null {
     return this.#looksAhead || this.items.length < this.#limit ? this.end : null;
   }

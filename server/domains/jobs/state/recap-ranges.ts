@@ -70,7 +70,7 @@ function erasePart(scope: SheetScope, erasure: RangeErasure): RangeErasure | nul
   return null;
 }
 
-/** A queue whose recaps a deletion of the range would erase. Null if there is none. */
+/** A queue whose recaps a deletion of the range would erase. Null if the range has no such queue. */
 export function firstQueueWithRecaps(rows: RowReader, range: KeyRange): string | null {
   // The range covers each name within it, except the beginnings of its end.
   const near = (count: number) => queuesNear(rows, { range, from: "" }, count);

@@ -53,7 +53,7 @@ async function jobsBelow(
   return jobs;
 }
 
-/** The newest job with `idUntil` that has a key with one of the prefixes. Null if there is none. */
+/** The newest job with `idUntil` that has a key with one of the prefixes. Null if no such job exists. */
 async function newestBelow(
   access: QueueAccess,
   prefixes: readonly string[],

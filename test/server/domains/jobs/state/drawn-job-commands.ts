@@ -95,7 +95,7 @@ export class DrawnCommands {
     return { op: "batch", transactions, after: null, hasNext: false };
   }
 
-  /** Changes the settings of the recaps, erases some of them, or runs a slice. `keys` are those of the stored rows. */
+  /** Changes the settings of the recaps, erases some of them, or runs a slice. `keys` lists the stored rows. */
   onRecaps(keys: readonly string[]): Command {
     const [random, prefix] = [this.#random, sheetsOf(queue)];
     const sheets = keys.flatMap((key) => (key.startsWith(prefix) ? key.slice(prefix.length) : []));
@@ -112,7 +112,7 @@ export class DrawnCommands {
     return transactionWith([], random.pick(operations));
   }
 
-  /** Adds children, signals or cancels an id, or erases the recaps of children. `keys` are those of the stored rows. */
+  /** Adds children, signals or cancels an id, or erases the recaps of children. `keys` lists the stored rows. */
   onTrees(rows: readonly Row[], nowMs: number, keys: readonly string[]): TransactionCommand {
     [this.#jobs, this.#nowMs] = [jobsIn(rows, nowMs), nowMs];
     const [random, prefix] = [this.#random, sheetsOf(queue)];
