@@ -99,30 +99,26 @@ export class OmittedKeys implements KeyFollower {
 
   async #search(prefix: string, search: Search, release: () => void): Promise<Result<object>> {
     const { scans } = this.#access.responses;
-    const share = scans.open();
+    using share = scans.open();
     const shape = { limit: sliceKeys, goneMax: sliceKeys, bytesMax: 256 << 10, groups: null };
     const parts = { keysOnly: true, indexOnly: true, onlyKeys: true, after: null, reverse: false };
-    try {
-      for (let [range, slices] = [rangeOf({ prefix }), 0]; ; slices++) {
-        const isLong = slices >= awaitedSlices;
-        if (isLong) release();
-        const stop = isLong ? await share.nextSlice() : null;
-        if (stop !== null) return stop;
-        const spend = isLong && scans.time();
-        const asked = { type: "list", range, ...shape, ...parts } as const;
-        const found = await this.#access.read(asked, { level: "local" });
-        if (spend) spend(sliceMsMax);
-        if (!found.ok) return found;
-        assert(found.answer.type === "list", "a list has a result of its type");
-        const { rows, more, last, rest } = found.answer;
-        search.key ??= rows.find(({ key }) => isOwnKeyOfQueue(key))?.key ?? null;
-        if (search.key !== null) return { ok: true };
-        if (search.isOutdated) return replacedState;
-        if (!more || (rest ?? last) === null) return { ok: true };
-        range = rest ?? rangeBehind(range, last as string, false);
-      }
-    } finally {
-      share[Symbol.dispose]();
+    for (let [range, slices] = [rangeOf({ prefix }), 0]; ; slices++) {
+      const isLong = slices >= awaitedSlices;
+      if (isLong) release();
+      const stop = isLong ? await share.nextSlice() : null;
+      if (stop !== null) return stop;
+      const spend = isLong && scans.time();
+      const asked = { type: "list", range, ...shape, ...parts } as const;
+      const found = await this.#access.read(asked, { level: "local" });
+      if (spend) spend(sliceMsMax);
+      if (!found.ok) return found;
+      assert(found.answer.type === "list", "a list has a result of its type");
+      const { rows, more, last, rest } = found.answer;
+      search.key ??= rows.find(({ key }) => isOwnKeyOfQueue(key))?.key ?? null;
+      if (search.key !== null) return { ok: true };
+      if (search.isOutdated) return replacedState;
+      if (!more || (rest ?? last) === null) return { ok: true };
+      range = rest ?? rangeBehind(range, last as string, false);
     }
   }
 }
