@@ -3,7 +3,13 @@
 import type { Exchange } from "./exchange.ts";
 import { eventOf, type Observer } from "./observer.ts";
 import { encodedRequest, type PlainRequest } from "../sockets/request.ts";
-import { FetchRoutes, isFetchReplaced, netOfRuntime, type Net } from "../sockets/runtime.ts";
+import {
+  FetchRoutes,
+  isFetchReplaced,
+  mayUseTls,
+  netOfRuntime,
+  type Net,
+} from "../sockets/runtime.ts";
 import { Sockets, type DirectOptions } from "../sockets/sockets.ts";
 import { thisContext } from "../values/event-loop.ts";
 
@@ -30,9 +36,10 @@ export class DirectRequests implements DirectPort {
   }
 
   ask(origin: string, request: PlainRequest, options: DirectOptions): Exchange | null {
-    if (!origin.startsWith("http:") || isFetchReplaced()) return null;
-    const host = origin.slice("http://".length);
-    if (!this.#routes.isDirect(host) || !this.#sockets.canAsk(origin)) return null;
+    if (isFetchReplaced() || options.signal?.aborted === true) return null;
+    const host = origin.slice(origin.indexOf("//") + 2);
+    const isDirect = origin.startsWith("https:") ? mayUseTls() : this.#routes.isDirect(host);
+    if (!isDirect || !this.#sockets.canAsk(origin, options)) return null;
     const bytes = encodedRequest(host, request);
     if (bytes === null) return null;
     if (this.#observer === null) return this.#sockets.ask(origin, { ...options, bytes });

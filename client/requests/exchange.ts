@@ -40,7 +40,7 @@ export const beginExchange = (
   ways: Ways,
   url: string,
   request: PlainRequest,
-  options: DirectOptions,
+  options: Omit<DirectOptions, "signal">,
 ): Exchange =>
   ways.direct?.ask(url, request, options) ??
   new FetchExchange(url, request, { ...ways, ...options });
@@ -55,12 +55,11 @@ export class FetchExchange implements Exchange {
   readonly #onData: (() => void) | undefined;
   #isAnswering = false;
 
-  /** `url` is the origin of the node. `onData` is called for each part of the body. */
+  /** `url` is the origin of the node. */
   constructor(
     url: string,
     request: PlainRequest,
-    options: Pick<Ways, "fetch" | "signal"> &
-      Omit<DirectOptions, "repeatable"> & { readonly onData?: (() => void) | undefined },
+    options: Pick<Ways, "fetch" | "signal"> & Omit<DirectOptions, "repeatable">,
   ) {
     const { fetch, timeoutMs, connectMs, needsNewConnection } = options;
     this.url = url;
@@ -72,7 +71,10 @@ export class FetchExchange implements Exchange {
       ...(needsNewConnection === true ? { needsNewConnection } : {}),
     };
     this.ended = this.#exchange(fetch, url + request.path, init).catch((error: unknown) =>
-      silenceOf(error, signal.aborted),
+      // The reason of an abort may be the error of another request, which was not sent.
+      signal.aborted && error === signal.reason
+        ? silenceOf(error, true, true)
+        : silenceOf(error, signal.aborted),
     );
     if (timeoutMs !== Infinity) void this.ended.then(after(timeoutMs, () => this.giveUp()));
   }

@@ -51,7 +51,7 @@ export class Limit {
 
   get isOver(): boolean {
     if (this.lastWallMs !== Infinity && Date.now() > this.lastWallMs) return true;
-    if (this.#signal !== null) return this.#signal.aborted;
+    if (this.#signal?.aborted === true) return true;
     return this.leftMs <= 0 || this.#others.some(({ aborted }) => aborted);
   }
 

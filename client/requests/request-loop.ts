@@ -386,6 +386,8 @@ export class RequestLoop {
     const isOnce = !repeatable || call.isExclusive === true;
     const connectMs = isOnce && left > 1 ? headStartMs : undefined;
     const shareMs = mayLeave ? times.shareMs + times.waitMs : Infinity;
+    const isUncut = call.isUncut === true;
+    const signal = isUncut ? undefined : call.signal;
     if (isLongRead(call)) {
       const isAlone = running.size === 0;
       const trustedMs = isAlone
@@ -398,7 +400,7 @@ export class RequestLoop {
       };
       return new LongRead({
         send: (onData) =>
-          (isPlain(call) ? direct?.ask(url, request, { ...way, repeatable }) : null) ??
+          direct?.ask(url, request, { ...way, repeatable, signal, onData }) ??
           new FetchExchange(url, request, { ...way, fetch, signal: limit.signal, onData }),
         probe: async () => this.#probes?.isReady(url) ?? true,
         // A node that is told how long it may wait for a revision uses all of that time.
@@ -408,26 +410,27 @@ export class RequestLoop {
         shareMs,
       });
     }
-    if (isPlain(call)) {
-      // A method may have closed the connection by ending its process, so its retry has to go through `lost-calls.ts`.
-      const mayResend = repeatable && (eachNodeOnce || call.needsMethod !== true);
-      const isUncut = call.isUncut === true;
-      const bounds = { repeatable: mayResend, connectMs, needsNewConnection, isUncut };
-      const exchange =
-        direct?.ask(url, request, { ...bounds, timeoutMs: Math.min(shareMs, limit.leftMs) }) ??
-        null;
-      if (exchange !== null) return exchange;
-    }
-    const bounds =
-      call.isUncut === true
-        ? { signal: new AbortController().signal, timeoutMs: Math.min(shareMs, limit.leftMs) }
-        : { signal: limit.signal, timeoutMs: shareMs };
-    const exchange = new FetchExchange(url, request, {
-      fetch: misses.hasHiddenLoss ? markingIfAllowed(fetch, url) : fetch,
-      connectMs,
-      needsNewConnection,
-      ...bounds,
-    });
+    // A method may have closed the connection by ending its process, so its retry has to go through `lost-calls.ts`.
+    // The retry of a held request has to tell the node the rest of the wait.
+    const mayResend = repeatable && !isHeld(call) && (eachNodeOnce || call.needsMethod !== true);
+    const tryMs = Math.min(shareMs, limit.leftMs);
+    const exchange =
+      direct?.ask(url, request, {
+        repeatable: mayResend,
+        timeoutMs: tryMs,
+        connectMs,
+        needsNewConnection,
+        isUncut,
+        isHeld: isHeld(call),
+        signal,
+      }) ??
+      new FetchExchange(url, request, {
+        fetch: misses.hasHiddenLoss ? markingIfAllowed(fetch, url) : fetch,
+        timeoutMs: isUncut ? tryMs : shareMs,
+        connectMs,
+        needsNewConnection,
+        signal: isUncut ? new AbortController().signal : limit.signal,
+      });
     if (mayLeave && isHeld(call) && this.#probes !== null) {
       void exchange.ended.then(this.#probes.attend(url, () => exchange.giveUp()));
     }
@@ -551,15 +554,6 @@ const shareMsLeastOf = ({ write }: Call): number => (write ? writeShareMsMin : s
 /** Whether the node is asked to wait for long before it answers. */
 const isHeld = ({ waitMs = 0, isUncut }: Call): boolean =>
   waitMs > (isUncut === true ? shortWaitMsMax : 0);
-
-/**
- * Sockets have no signals, and long waits would keep their connections from other calls. The signal of an uncut call does
- * not concern a try that is under way.
- */
-const isPlain = (call: Call): boolean =>
-  (call.isUncut === true || call.signal === undefined) &&
-  call.timing === undefined &&
-  !isHeld(call);
 
 const pauseAfter = (pass: number, signal: AbortSignal): Promise<void> => {
   const pauseMs = Math.min(pauseMsMax, pauseMsFirst * 2 ** Math.min(pass, 10));

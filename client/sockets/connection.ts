@@ -1,10 +1,9 @@
 /** One connection to a node. It has one request at a time. */
 
 import { AnswerReader, type SocketAnswer } from "./answer.ts";
-import type { Net, NetSocket } from "./runtime.ts";
+import { openSocket, type Net, type NetSocket } from "./runtime.ts";
 import { isUnsent } from "./silence.ts";
 import { elapsedMs, thisMoment, type Moment } from "../values/time.ts";
-import { addressOfUrl } from "./origin.ts";
 
 /** The node closes a connection that has been free for 75 seconds. A request must not meet that. */
 const freeMsMax = 30_000;
@@ -16,7 +15,8 @@ export interface Task {
   /** The time until which there has to be a connection. */
   readonly connectEndMs: number;
   readonly isUncut: boolean;
-  begins(status: number): void;
+  /** Called for each part of the answer, from the end of its head on. */
+  receives(status: number): void;
   succeeds(answer: SocketAnswer): void;
   fails(error: unknown, how: ConnectionFailure): void;
 }
@@ -32,7 +32,7 @@ export interface ConnectionFailure {
 export interface ConnectionOwner {
   onFree(connection: Connection): void;
   onClose(connection: Connection, error: unknown): void;
-  /** The server sends answers that this client cannot read. */
+  /** The server sends answers that this client cannot read, or speaks only HTTP/2. */
   onStrange(): void;
 }
 
@@ -47,21 +47,22 @@ export class Connection {
   #freeSince: Moment | null = null;
 
   constructor(net: Net, origin: string, owner: ConnectionOwner) {
-    const { host, port } = addressOfUrl(origin);
     this.#owner = owner;
-    this.#socket = net.connect({ host, port, noDelay: true });
+    this.#socket = openSocket(net, origin, () => {
+      this.#isConnected = true;
+      if (this.#task !== null) this.#socket.write(this.#task.bytes);
+    });
     this.#socket
-      .on("connect", () => {
-        this.#isConnected = true;
-        if (this.#task !== null) this.#socket.write(this.#task.bytes);
-      })
       .on("data", (bytes) => this.#read(bytes))
       .on("end", () => {
         const answer = this.#task === null ? null : this.#reader.end();
         if (answer === null) this.#fail(closedByServer(), true);
         else this.#finish(answer);
       })
-      .on("error", (error) => this.#fail(error, true))
+      .on("error", (error) => {
+        if (/no application protocol/i.test(error.message)) owner.onStrange();
+        this.#fail(error, true);
+      })
       .on("close", () => this.#fail(closedByServer(), true));
   }
 
@@ -109,7 +110,7 @@ export class Connection {
       this.#owner.onStrange();
       return this.#fail(error, false);
     }
-    if (this.#reader.status !== null) this.#task.begins(this.#reader.status);
+    if (this.#reader.status !== null) this.#task.receives(this.#reader.status);
     if (answer !== null) this.#finish(answer);
   }
 
@@ -132,7 +133,8 @@ export class Connection {
     this.#owner.onClose(this, error);
     const task = this.#task;
     this.#task = null;
-    const sent = this.#isConnected && !isUnsent(error);
+    // The reason of an abort may be the error of another request.
+    const sent = this.#isConnected && !(byServer && isUnsent(error));
     const isStale = byServer && this.wasUsed && !this.#reader.hasBegun;
     task?.fails(error, { sent, isStale });
   }

@@ -6,6 +6,7 @@
  */
 
 import { isOfRuntime } from "../values/event-loop.ts";
+import { addressOfUrl } from "./origin.ts";
 
 /** The parts of `node:net` that the client uses. Its types are not imported, because browsers do not have them. */
 export interface Net {
@@ -13,11 +14,26 @@ export interface Net {
     readonly host: string;
     readonly port: number;
     readonly noDelay: boolean;
+    readonly keepAlive: boolean;
+    readonly keepAliveInitialDelay: number;
   }): NetSocket;
 }
 
+/** The parts of `node:tls` that the client uses. */
+interface Tls {
+  connect(options: {
+    readonly host: string;
+    readonly port: number;
+    readonly servername: string | undefined;
+    readonly ALPNProtocols: readonly string[];
+  }): NetSocket & {
+    setNoDelay(isOn: boolean): unknown;
+    setKeepAlive(isOn: boolean, delayMs: number): unknown;
+  };
+}
+
 export interface NetSocket {
-  on(event: "connect" | "end" | "close", listener: () => void): this;
+  on(event: "connect" | "secureConnect" | "end" | "close", listener: () => void): this;
   on(event: "data", listener: (bytes: Uint8Array) => void): this;
   on(event: "error", listener: (error: Error) => void): this;
   write(bytes: Uint8Array): boolean;
@@ -70,6 +86,34 @@ export function netOfRuntime(): Net | null {
   return (runtime.process?.getBuiltinModule?.("node:net") as Net | undefined) ?? null;
 }
 
+/** TCP probes a connection that has been silent for this time, so that a firewall does not forget a long wait. */
+const keepAliveMs = 60_000;
+
+/**
+ * Connects as the `fetch` of Node.js does, so both trust the same CAs and check the same name. `onOpen` is called after the
+ * TLS handshake. Nothing may be written before it, so that a write to a node with a wrong certificate is `not_applied`.
+ */
+export function openSocket(net: Net, origin: string, onOpen: () => void): NetSocket {
+  const { host, port, isSecure } = addressOfUrl(origin);
+  if (!isSecure) {
+    const options = { noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveMs };
+    return net.connect({ host, port, ...options }).on("connect", onOpen);
+  }
+  const tls = runtime.process?.getBuiltinModule?.("node:tls") as Tls;
+  // RFC 6066, section 3: an IP address is no server name.
+  const servername = /^[\d.]+$|:/.test(host) ? undefined : host;
+  const socket = tls.connect({ host, port, servername, ALPNProtocols: ["http/1.1"] });
+  socket.setNoDelay(true);
+  socket.setKeepAlive(true, keepAliveMs);
+  return socket.on("secureConnect", onOpen);
+}
+
+/**
+ * Whether requests to `https://` may use sockets. On Bun and Deno they gain nothing. Any other dispatcher than the default one
+ * may have its own CAs, a client certificate or a proxy.
+ */
+export const mayUseTls = (): boolean => isNode && connectorOfFetch() === "Agent";
+
 /** The program has given the global `fetch` another meaning, as tests do. */
 export const isFetchReplaced = (): boolean => globalThis.fetch !== ownFetch;
 
@@ -88,7 +132,7 @@ export function fetchOfRuntime(
   return fetch(url, { ...init, client } as RequestInit).finally(() => client.close());
 }
 
-/** Tells for which hosts `fetch` connects as a socket does: to the host itself, without a proxy. */
+/** Tells for which hosts of `http://` the runtime's `fetch` connects as a socket does: to the host itself, without a proxy. */
 export class FetchRoutes {
   readonly #hasProxy: boolean;
   /** Hosts that need no proxy. */

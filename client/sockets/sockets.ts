@@ -10,7 +10,8 @@
  * new connection if it may be executed twice. A firewall or a proxy that forgets a connection forgets the others too. So
  * if a request times out on a connection that was used before, the free connections to all nodes are closed.
  *
- * Watches use `fetch`, and so do calls with a `signal`, a `wait`, `minRevision` or `maxStale`, and calls beyond 256 in flight.
+ * A connection has one request at a time, so a request that the node holds delays no other. An abort closes only the
+ * connection of its request. Watches use `fetch`, and so do requests beyond 256 held ones or 256 others in flight.
  *
  *   runtime.ts      whether there are sockets, and whether `fetch` would do something else than a socket
  *   request.ts      writes the requests
@@ -23,6 +24,7 @@ import type { SocketAnswer } from "./answer.ts";
 import { Connection, type ConnectionFailure, type Task } from "./connection.ts";
 import type { Net } from "./runtime.ts";
 import { silenceOf, type Silence } from "./silence.ts";
+import { offAbort, onAbort } from "../values/abort-listeners.ts";
 import { afterQuietly } from "../values/time.ts";
 
 export interface DirectOptions {
@@ -35,6 +37,12 @@ export interface DirectOptions {
   readonly needsNewConnection?: boolean;
   /** The request goes on when the client is closed. */
   readonly isUncut?: boolean;
+  /** The node is asked to wait for long before it answers. */
+  readonly isHeld?: boolean;
+  /** Ends the request. It must not have aborted yet. */
+  readonly signal?: AbortSignal | undefined;
+  /** Called for each part of the answer. */
+  readonly onData?: (() => void) | undefined;
 }
 
 export interface SocketRequest extends DirectOptions {
@@ -44,7 +52,10 @@ export interface SocketRequest extends DirectOptions {
   readonly onEnd?: ((status: number | null, error?: unknown) => void) | undefined;
 }
 
-/** Maximum number of connections. More requests at the same time go over `fetch`, where some runtimes queue them. */
+/**
+ * Maximum number of connections for held requests, and for other requests. More requests at the same time go over `fetch`,
+ * where some runtimes queue them.
+ */
 const connectionsMax = 256;
 
 export class Sockets {
@@ -54,6 +65,7 @@ export class Sockets {
   readonly #free = new Map<string, Connection[]>();
   /** Servers with answers that this client cannot read, but perhaps `fetch`. */
   readonly #strange = new Set<string>();
+  #heldCount = 0;
   /** Time at which the timer checks the connections next. */
   #looksAtMs = Infinity;
   #cancel = (): void => {};
@@ -70,20 +82,27 @@ export class Sockets {
   }
 
   /** Whether a request to this server can be sent now, and its answer read. */
-  canAsk(origin: string): boolean {
+  canAsk(origin: string, { isHeld }: DirectOptions): boolean {
     // Nothing would close a connection that is opened after the end of the client.
     if (this.#closing.aborted || this.#strange.has(origin)) return false;
-    return this.#connections.size < connectionsMax || (this.#free.get(origin)?.length ?? 0) > 0;
+    if (isHeld === true) return this.#heldCount < connectionsMax;
+    const otherCount = this.#connections.size - this.#heldCount;
+    return otherCount < connectionsMax || (this.#free.get(origin)?.length ?? 0) > 0;
   }
 
   ask(origin: string, request: SocketRequest): SocketExchange {
     if (request.needsNewConnection === true) this.#closeFree(origin);
-    return new SocketExchange(origin, request, (task, isNew) => {
+    const exchange = new SocketExchange(origin, request, (task, isNew) => {
       const connection = (isNew ? undefined : this.#usable(origin)) ?? this.#connect(origin);
       connection.begin(task);
       this.#lookAt(connection.endMs);
       return connection;
     });
+    if (request.isHeld === true) {
+      this.#heldCount++;
+      void exchange.ended.then(() => this.#heldCount--);
+    }
+    return exchange;
   }
 
   #closeFree(origin: string): void {
@@ -160,6 +179,7 @@ export class SocketExchange implements Task {
   #end: (ended: SocketAnswer | Silence) => void = () => {};
   #wasSent = false;
   #hasEnded = false;
+  readonly #abort = (): void => this.#connection.close(this.#request.signal?.reason);
 
   /** `begin` gives the request to a connection, which is a new one if `isNew` is true. */
   constructor(
@@ -179,6 +199,7 @@ export class SocketExchange implements Task {
     this.ended = new Promise((resolve) => {
       this.#end = resolve;
     });
+    if (request.signal !== undefined) onAbort(request.signal, this.#abort);
     this.#connection = begin(this, false);
   }
 
@@ -187,18 +208,18 @@ export class SocketExchange implements Task {
   }
 
   giveUp(): void {
-    // Another request may have the connection now.
     if (!this.#hasEnded) this.#connection.close(timeIsOver);
   }
 
-  begins(status: number): void {
+  receives(status: number): void {
+    this.#request.onData?.();
     if (this.isAnswering) return;
     this.isAnswering = true;
     this.#request.onEnd?.(status);
   }
 
   succeeds(answer: SocketAnswer): void {
-    this.#hasEnded = true;
+    this.#leave();
     this.#end(answer);
   }
 
@@ -210,8 +231,15 @@ export class SocketExchange implements Task {
       this.#connection = this.#begin(this, true);
       return;
     }
-    this.#hasEnded = true;
+    this.#leave();
     if (!this.isAnswering) this.#request.onEnd?.(null, error);
-    this.#end(silenceOf(error, error === timeIsOver, this.#wasSent));
+    const isGivenUp = error === timeIsOver || this.#request.signal?.aborted === true;
+    this.#end(silenceOf(error, isGivenUp, this.#wasSent));
+  }
+
+  /** Another request may have the connection from now on. */
+  #leave(): void {
+    this.#hasEnded = true;
+    if (this.#request.signal !== undefined) offAbort(this.#request.signal, this.#abort);
   }
 }

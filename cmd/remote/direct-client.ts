@@ -26,6 +26,8 @@ export function librarySockets(): LocalPort {
   return {
     isRemote: true,
     ask(origin, request, options) {
+      // Only `HttpTransport` has the certificates of the command, and resends a wait that meets a closed connection.
+      if (origin.startsWith("https:") || options.isHeld === true) return null;
       const headers = { "User-Agent": userAgent, ...request.headers };
       return sockets?.ask(origin, { ...request, headers }, options) ?? null;
     },

@@ -14,6 +14,7 @@ import type { LocalPort } from "../../client/keyspaces/connections.ts";
 import type { Exchange } from "../../client/requests/exchange.ts";
 import type { PlainRequest } from "../../client/sockets/request.ts";
 import { silenceOf, type Silence } from "../../client/sockets/silence.ts";
+import type { DirectOptions } from "../../client/sockets/sockets.ts";
 import type { HttpAnswer, Requester } from "../../server/api/http/answer.ts";
 import { wholeBody } from "../../server/api/http/pieces.ts";
 import type { DirectHandler, HttpApp } from "../../server/app/app.ts";
@@ -49,7 +50,10 @@ export class LocalRequests implements LocalPort {
     this.#handler = handler;
   }
 
-  ask(_origin: string, { method, path, headers, body }: PlainRequest): Exchange | null {
+  ask(_origin: string, request: PlainRequest, { signal, isHeld }: DirectOptions): Exchange | null {
+    const { method, path, headers, body } = request;
+    // Only the way over `fetch` has signals and time limits.
+    if (signal !== undefined || isHeld === true) return null;
     // The way over `fetch` removes the body of the answer.
     if (method === "HEAD") return null;
     const head = { method, target: path, headers: new LocalHeaders(headers) };
