@@ -262,10 +262,10 @@ export type CommitVerdict = Pick<TransactionResult, "succeeded">;
 export interface PreparableCommit<Done> {
   readonly [keyspaceOfCommit]?: string | undefined;
   /**
-   * Copies the transaction as it is now. The returned function commits the copy. `last` is the JSON of one more operation
-   * of `do`, which gets no result.
+   * Copies the transaction as it is now. The returned function commits the copy. `last` has the JSON of further operations
+   * of `do`, which get no results.
    */
-  [prepareCommit](): (options: WriteCallOptions, last?: object) => Promise<Done>;
+  [prepareCommit](): (options: WriteCallOptions, ...last: object[]) => Promise<Done>;
 }
 
 /** `Then` and `Else` are the names of the operations, so that the results have their types. */
@@ -389,7 +389,7 @@ export class Transaction<
 
   [prepareCommit](): (
     options: WriteCallOptions,
-    last?: object,
+    ...last: object[]
   ) => Promise<Committed<Then, Else, Conditional, E>> {
     const json = {
       if: this.#conditions.map(withBytes),
@@ -399,9 +399,9 @@ export class Transaction<
     // The program may add operations while the request is under way.
     const [ifMet, otherwise] = [[...this.#then], [...this.#otherwise]];
     const broken = this.#broken;
-    return async (options, last) => {
+    return async (options, ...last) => {
       if (broken !== null) throw lacksPart(broken);
-      const whole = last === undefined ? json : { ...json, then: [...json.then, last] };
+      const whole = last.length === 0 ? json : { ...json, then: [...json.then, ...last] };
       const answer = (await this.#send(whole, options)) as {
         readonly succeeded: boolean;
         readonly results: readonly unknown[];

@@ -77,11 +77,13 @@ function newStepProblem(
   { replica }: JobSurroundings,
   prefix: string,
 ): Failure | null {
-  const at = replica.hasFeature("release-3") ? -1 : then.findIndex(isNewStep);
-  if (at < 0) return null;
-  const field = `${prefix}then[${at}].kind`;
-  const detail = `\`${field}\` needs the feature release-3; upgrade all nodes, and end the hold`;
-  return notApplied(badRequest(detail, field));
+  if (replica.hasFeature("release-3")) return null;
+  const remedy = "needs the feature release-3; upgrade all nodes, and end the hold";
+  const at = then.findIndex(isNewStep);
+  const field = at < 0 ? `${prefix}then` : `${prefix}then[${at}].kind`;
+  if (at >= 0) return notApplied(badRequest(`\`${field}\` ${remedy}`, field));
+  if (then.filter(({ op }) => op === "putStep").length < 2) return null;
+  return notApplied(badRequest(`\`${field}\` has several steps, which ${remedy}`, field));
 }
 
 /** The detail if a key of a job has another shard key. It names the queue, because the request has not named that key. */

@@ -93,7 +93,10 @@ export const requestedJobOperations: TranslatedOperations<
     place: 17,
     fields: {
       queue: v.string(),
-      token: documented(v.string(), "If no taken job has this token, the whole transaction fails."),
+      token: documented(
+        v.string(),
+        "If no taken job has this token, the whole transaction fails. Several steps of a job are stored in their order.",
+      ),
       ...stepFields,
     },
     read(json, path) {
@@ -163,10 +166,14 @@ const isAddition = (each: RequestedOperation): each is JobAddition => each.op ==
 
 /** A step commits with all of its writes or with none. */
 function checkStep(fields: Fields, { then, otherwise }: RequestedTransaction): void {
-  const [step, further] = [...then, ...otherwise].filter(isStep);
+  const steps = [...then, ...otherwise].filter(isStep);
+  const [step] = steps;
   if (step === undefined) return;
   if (otherwise.length > 0) fields.fail("else", "is not possible in a step; leave it out");
-  if (further !== undefined) fields.fail("then", "has two steps; send one in each transaction");
+  if (steps.some(({ queue, token }) => queue !== step.queue || token !== step.token))
+    fields.fail("then", "has steps of two jobs; use one transaction for each job");
+  if (steps.length > 1 && steps.some((each) => each.step.kind === "children"))
+    fields.fail("then", "has children and a further step; give the children their own transaction");
   const { kind, at = 0, total = 0 } = step.step;
   if (kind !== "children") return;
   const children = then.filter(isAddition);

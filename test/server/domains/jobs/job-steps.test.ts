@@ -32,7 +32,8 @@ test("a wrong request names its field, and writes nothing", async () => {
     [400, "then[0].error", "/v1/txn", { then: [{ ...step, holdMs: 0, error: "no" }] }],
     [400, "holdMs", `q/${token}/suspend`, { wakeAt: 1, lateCall: "a" }],
     [413, "then[0].value", "/v1/txn", { then: [{ ...step, value: "1".repeat(300_000) }] }],
-    [400, "then", "/v1/txn", { then: [step, { ...step, name: "b" }] }],
+    [400, "then", "/v1/txn", { then: [step, { ...step, name: "b", queue: "other" }] }],
+    [400, "then", "/v1/txn", { then: [step, { ...children, name: "b" }, child] }],
     [400, "else", "/v1/txn", { then: [step], else: [incr] }],
     [400, "then", "/v1/txn", { then: [children] }],
     [400, "then", "/v1/txn", { then: [children, child, child] }],
@@ -67,6 +68,20 @@ test("a step commits once, and only with the present token of its job", async ()
   for (const old of [token, suspended["token"]])
     assert.is(await commit({ name: "b", token: old }), 409);
   assert.is(new TextDecoder().decode(scene.store.rows.get("count")?.value), "1");
+});
+
+test("the records of a transaction are stored in their order, or none is", async () => {
+  const { scene, step } = await takenScene();
+  const commit = async (first: number, names: string, bytes = 1) => {
+    const record = { ...step, holdMs: 0, value: "1".repeat(bytes) };
+    const steps = Array.from(names, (name, at) => ({ ...record, name, nth: first + at }));
+    return (await scene.ask("POST", "/v1/txn", { then: [incr, ...steps] })).status;
+  };
+  assert.equal([await commit(0, "cab", 10_000), await commit(0, "cab")], [200, 409]);
+  assert.equal([await commit(3, "def", 200_000), await commit(6, "ghi", 200_000)], [200, 413]);
+  const { records } = await scene.ok("GET", "q/steps?id=j");
+  assert.is((records as { name: string }[]).map(({ name }) => name).join(""), "cabdef");
+  assert.is(new TextDecoder().decode(scene.store.rows.get("count")?.value), "2");
 });
 
 test("a numbered record commits only as the next one, also across pages of signals", async () => {
@@ -123,6 +138,8 @@ test("during a hold, the nodes keep no later signal, and take no new kind of rec
     });
     assert.match(String(json["detail"]), "release-3");
   }
+  const { json } = await scene.ask("POST", "/v1/txn", { then: [step, { ...step, name: "b" }] });
+  assert.equal([json["code"], json["field"]], ["bad_request", "then"]);
   assert.is((await scene.ok("GET", "q/steps?id=j"))["count"], 1);
 });
 

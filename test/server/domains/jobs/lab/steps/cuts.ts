@@ -3,6 +3,8 @@
  * start or the end of a call or of a step's function. There the run is *cut*: it freezes and gives its job back, and its writes
  * in flight may or may not arrive. Responses to writes are lost too, and each fifth seed has shards.
  * Each third seed has a patch before each wait and after each lookup, and a wrong signal before each correct one.
+ *
+ * A *parallel* handler has only steps, most of them without writes, and `record-traffic.ts` disturbs their records.
  */
 
 import * as v from "valibot";
@@ -12,21 +14,34 @@ import { simulate, type Lab } from "../../../../../../lab/simulate.ts";
 import { SeededRandom } from "../../../../../../lab/world/random.ts";
 import { startWorker } from "../job-scene.ts";
 import { relayedClient, type ClientRelay } from "../../../../../lab/relayed-client.ts";
-import { drawTree, interpret, isPossible, leavesOf, type Tree } from "./handlers.ts";
+import {
+  drawParallelTree,
+  drawTree,
+  interpret,
+  isPossible,
+  leavesOf,
+  type Tree,
+} from "./handlers.ts";
+import { RecordTraffic } from "./record-traffic.ts";
 
 /** Changes the records that a replay reads. */
 export type PlantedBug = (records: StepRecord[]) => StepRecord[];
+
+interface CutOptions {
+  readonly isParallel?: boolean;
+  readonly bug?: PlantedBug;
+}
 
 const never = new Promise<never>(() => {});
 const [queue, parts] = ["{s}q", "{s}parts"];
 const keyOf = (id: string, step = ""): string => `{s}done/${id}/${step}`;
 
 /** Resolves to a description of each job that is wrong or stuck. */
-export async function faultsOfSeed(seed: number, bug?: PlantedBug): Promise<string[]> {
+export async function faultsOfSeed(seed: number, options: CutOptions = {}): Promise<string[]> {
   const faults: string[] = [];
   const shards = seed % 5 === 0 && { keyspace: { shards: 2, replicas: 1 } };
   await simulate({ nodes: 1, seeds: 1, ...shards }, async (lab) => {
-    faults.push(...(await new CutJobs(lab, seed, bug).run()));
+    faults.push(...(await new CutJobs(lab, seed, options).run()));
   });
   return faults;
 }
@@ -42,18 +57,24 @@ class CutJobs {
   readonly #passed = new Map<string, number>();
   /** The keys of the flaky steps that have failed, and of the bad steps whose last error a handler has got. */
   readonly #healed = new Set<string>();
+  /** Null unless the handler is parallel. */
+  readonly #traffic: RecordTraffic | null;
+  /** The jobs of which a run has seen a result too early, or out of order. */
+  readonly #disordered = new Set<string>();
 
-  constructor(lab: Lab, seed: number, bug: PlantedBug | undefined) {
+  constructor(lab: Lab, seed: number, { isParallel = false, bug }: CutOptions) {
     this.#lab = lab;
     this.#seed = seed;
     this.#bug = bug;
-    this.#tree = drawTree(seed);
+    this.#tree = isParallel ? drawParallelTree(seed) : drawTree(seed);
     this.#random = new SeededRandom(seed + 1);
+    this.#traffic = isParallel ? new RecordTraffic(lab, this.#random) : null;
     this.#kv = relayedClient(lab, this.#relay).kv;
   }
 
-  readonly #relay: ClientRelay = async ({ path }, send) => {
-    const response = await send();
+  readonly #relay: ClientRelay = async (request, send) => {
+    const { path } = request;
+    const response = await (this.#traffic?.relay(request, send) ?? send());
     if (/\/(?:txn|suspend)$/.test(path) && this.#random.float() < 0.05)
       throw new TypeError("the response is lost");
     if (this.#bug === undefined || !path.includes("/steps?") || !response.ok) return response;
@@ -75,7 +96,11 @@ class CutJobs {
   }
 
   get #isPatched(): boolean {
-    return this.#seed % 3 === 1;
+    return this.#seed % 3 === 1 && this.#traffic === null;
+  }
+
+  #hasWrite(step: string): boolean {
+    return this.#traffic === null || (this.#seed + step.charCodeAt(1)) % 5 === 0;
   }
 
   #rest(msMax: number): Promise<void> {
@@ -98,10 +123,14 @@ class CutJobs {
     const outcome =
       info?.state === "failed" ? `failed ${info.error?.replace("Error: ", "")}` : String(result);
     const entries = await Array.fromAsync(lab.kv.list({ prefix: keyOf(id) }));
-    const committed = entries.map(({ key }) => key.slice(keyOf(id).length));
-    const isOnce = entries.every((entry) => entry.text() === "1");
-    if (isOnce && (await isPossible(this.#tree, outcome, committed))) return null;
-    const facts = [info?.state, outcome, committed, this.#tree];
+    const written = entries.map(({ key }) => key.slice(keyOf(id).length));
+    const committed = this.#traffic?.stepsOf(id) ?? written;
+    const isOnce =
+      entries.every((entry) => entry.text() === "1") &&
+      String(committed.filter((step) => this.#hasWrite(step)).sort()) === String(written.sort());
+    if (isOnce && !this.#disordered.has(id) && (await isPossible(this.#tree, outcome, committed)))
+      return null;
+    const facts = [info?.state, outcome, committed, written, this.#tree];
     return `seed ${this.#seed}, ${id}: ${JSON.stringify(facts)}`;
   }
 
@@ -123,20 +152,29 @@ class CutJobs {
         if (isCutHere()) await never;
       }
     };
+    const seen: string[] = [];
+    const onResult = (name: string, [, value]: readonly string[]): string => {
+      seen.push(name);
+      if (this.#traffic?.allows(job.id, seen) === false) this.#disordered.add(job.id);
+      return String(value);
+    };
     const step = (name: string, run: () => Promise<string>): Promise<string> => {
-      const counted = async (txn: StepTransaction): Promise<string> => {
+      const counted = async (txn: StepTransaction): Promise<string[]> => {
         if (isCutHere()) throw new Error("cut");
         const value = await run();
-        txn.do({ op: "incr", key: keyOf(job.id, name) });
+        if (this.#hasWrite(name)) txn.do({ op: "incr", key: keyOf(job.id, name) });
         if (isCutHere()) throw new Error("cut");
-        return value;
+        return [job.id, value];
       };
       return around(() =>
-        job.step(name, counted).catch((error: unknown) => {
-          // If a step ran again after its last error, it would now commit.
-          if (!isCut) this.#healed.add(keyOf(job.id, name));
-          throw error;
-        }),
+        job.step(name, counted).then(
+          (result) => onResult(name, result),
+          (error: unknown) => {
+            // If a step ran again after its last error, it would now commit.
+            if (!isCut) this.#healed.add(keyOf(job.id, name));
+            throw error;
+          },
+        ),
       );
     };
     const patch = async (name: string): Promise<void> => {
@@ -148,7 +186,7 @@ class CutJobs {
     return interpret(this.#tree, {
       step: (name, leaf) =>
         step(name, async () => {
-          await this.#rest(2 * (leaf?.ms ?? 0));
+          if (this.#traffic === null || leaf?.ms) await this.#rest(2 * (leaf?.ms ?? 0));
           const key = keyOf(job.id, name);
           if ((leaf?.op !== "bad" && leaf?.op !== "flaky") || this.#healed.has(key)) return name;
           if (leaf.op === "flaky") this.#healed.add(key);

@@ -10,6 +10,11 @@ test("handlers that are cut at any boundary commit only what one uninterrupted r
   for (let seed = first; seed < first + count; seed++) assert.equal(await faultsOfSeed(seed), []);
 });
 
+test("parallel steps are stored once, in the order that each run sees", async () => {
+  for (let seed = first; seed < first + count / 5; seed++)
+    assert.equal(await faultsOfSeed(seed, { isParallel: true }), []);
+});
+
 const bugs: Record<string, PlantedBug> = {
   "ends in another order": (records) => records.toSorted((a, b) => a.name.localeCompare(b.name)),
   "a compensated step that runs again": (records) =>
@@ -18,7 +23,8 @@ const bugs: Record<string, PlantedBug> = {
 
 for (const [name, bug] of Object.entries(bugs)) {
   test(`the judge finds a planted bug: ${name}`, async () => {
-    for (let seed = 1; seed <= 10; seed++) if ((await faultsOfSeed(seed, bug)).length > 0) return;
+    for (let seed = 1; seed <= 10; seed++)
+      if ((await faultsOfSeed(seed, { bug })).length > 0) return;
     assert.unreachable("no seed has found it");
   });
 }

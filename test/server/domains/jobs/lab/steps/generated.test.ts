@@ -8,4 +8,8 @@ test("a handler that is cut at any boundary commits only what one uninterrupted 
   for (const seed of [2, 4, 5]) assert.equal(await faultsOfSeed(seed), []);
 });
 
+test("parallel steps are stored once, in the order that each run sees", async () => {
+  assert.equal(await faultsOfSeed(3, { isParallel: true }), []);
+});
+
 test.run();

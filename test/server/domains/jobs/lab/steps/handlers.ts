@@ -52,6 +52,23 @@ export function drawTree(seed: number): Tree {
   return draw(2 + (seed % 3), false);
 }
 
+/** Only steps, most of which return at once. So their records wait for each other, and share transactions. */
+export function drawParallelTree(seed: number): Tree {
+  const random = new SeededRandom(seed);
+  let count = 0;
+  const draw = (size: number): Tree => {
+    const id = `n${count++}`;
+    if (size === 1) {
+      const op = random.pick<LeafOp>(["step", "step", "step", ...innerLeaves]);
+      return { id, op, ms: random.pick([0, 0, 0, 5]), signalMs: null };
+    }
+    const op = random.pick<BranchOp>(["all", "all", "race", "race", "any", "forget", "seq"]);
+    const left = 1 + random.below(size - 1);
+    return { id, op, a: draw(left), b: draw(size - left) };
+  };
+  return draw(3 + (seed % 3));
+}
+
 /** A step resolves to its name, and a bad one rejects with `!` and its name. */
 export interface Calls {
   step(name: string, leaf?: Leaf): Promise<string>;
