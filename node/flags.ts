@@ -73,7 +73,9 @@ export function setupOf(options: NodeOptions): NodeSetup {
       if (observe) checkObserver(observe);
       checkSingle({ ...options });
       const flags = { ...defaults, ...flagsOf(options) };
-      return nodeConfig(flags, { KV_SECRET: secret, ...noPrompt }, isSingle);
+      // An ignored hold would make an upgrade final, so this variable counts even beside options.
+      const { KV_FEATURES_OF } = process.env;
+      return nodeConfig(flags, { KV_SECRET: secret, KV_FEATURES_OF, ...noPrompt }, isSingle);
     },
     hasHttp: http !== false && (http !== undefined || !isSingle),
     ...(isSingle && { ownClock: skippingClock(realTime) }),

@@ -95,7 +95,7 @@ export interface EmbeddedNodeOptions {
   readonly trustedProxies?: readonly string[];
   /** The zone of this node, such as its rack. The replicas of a keyspace are spread over zones. */
   readonly zone?: string;
-  /** Use only the features and formats of this release, such as `"2.0.0"`, so that an upgrade can be undone. */
+  /** Use only the features and formats of this release, such as `"2.0.0"`, so that an upgrade can be undone. Default: `KV_FEATURES_OF`. */
   readonly featuresOf?: string;
   /** Copy the data of another cluster, whose nodes have these HTTP addresses, until the node is promoted. */
   readonly follow?: string;

@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { nodeConfig } from "../../node/config/node-config.ts";
+import { setupOf, setupOfService } from "../../node/flags.ts";
 import { version } from "../../node/process/version.ts";
 import { type EmbeddedNode, startNode } from "../../node/start-node.ts";
 import { renderStatus } from "../../server/domains/cluster/status-text.ts";
@@ -54,6 +55,23 @@ test("the flag and the variable take a release, and an error lists the releases"
       /end the hold by restarting each node on 2\.0\.0 without it first/,
     );
 });
+
+scopedTest(
+  "a node with options takes the hold from the variable, unless it has the option",
+  async (scope) => {
+    process.env["KV_FEATURES_OF"] = featuresOf;
+    scope.onEnd(() => void delete process.env["KV_FEATURES_OF"]);
+    const setups = [
+      setupOf({ id: 1 }),
+      setupOfService({ id: 1 }, []),
+      setupOf({ id: 1, featuresOf: version }),
+    ];
+    assert.equal(
+      setups.map(({ config }) => config().featuresOf),
+      [featuresOf, featuresOf, version],
+    );
+  },
+);
 
 scopedTest(
   "one member holds a new cluster and its shards, until it restarts without the hold",
