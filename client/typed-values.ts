@@ -7,7 +7,7 @@ import type { Codec } from "./values/codec.ts";
 import type { Entry } from "./values/entry.ts";
 import { badArgument, decoded } from "./values/error.ts";
 import { encoding, formOf } from "./values/forms.ts";
-import type { Form } from "./values/json-form.ts";
+import { JsonForm, type Form } from "./values/json-form.ts";
 import type { Reading } from "./values/unseen-parts.ts";
 
 /** A store remembers at most this many versions, and only small ones with their text. */
@@ -57,9 +57,9 @@ export class TypedValues<T> {
     return { value, [replacementKey]: replacement };
   }
 
-  /** The bytes that replace `stored`, with the parts that the schema hides. Throws `bad_request`. */
+  /** The bytes that replace `stored`, with the parts that the schema hides and the digits of unchanged numbers. Throws `bad_request`. */
   inPlaceOf(key: string, given: T, stored: Uint8Array | undefined): Uint8Array {
-    const base = this.#form.hides ? this.#readingOf(key, stored) : undefined;
+    const base = this.#form instanceof JsonForm ? this.#readingOf(key, stored) : undefined;
     return encoding(() => this.#form.draft(given, key)(base));
   }
 

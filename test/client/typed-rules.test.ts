@@ -162,6 +162,20 @@ story("an update keeps the digits of a number that it does not change", async (k
   assert.is(await updater(kv, z.object({ n }))(stored, counted), stored.replace(":0", ":1"));
 });
 
+story("a transaction keeps the digits of a number that it does not change", async (kv) => {
+  const stored = '{"n":0,"rate":0.12345678901234567891}';
+  for (const codec of [json<{ n: number }>(), json(z.object({ n, rate: n }))]) {
+    const store = kv.typed<{ n: number }>(codec);
+    await kv.put("k", stored);
+    await kv.transact(async (tx) =>
+      tx.put(store, "k", counted(must(await tx.get(store, "k"), "k"))),
+    );
+    assert.is(await storedIn(kv), stored.replace(":0", ":1"));
+    await store.updateMany({ all: true }, counted);
+    assert.is(await storedIn(kv), stored.replace(":0", ":2"));
+  }
+});
+
 // ------------------------------------------------------------------ rules 2 and 3
 
 story("a put, a transaction and the update of a missing key store the output", async (kv) => {
