@@ -5,7 +5,7 @@
  * |---|---|
  * | list, count | says `jobs=false` |
  * | get | checks the content type of the entry. For a name such as `job/7.result`, it also lists that key |
- * | delete | is the deletion of a range with one key, which keeps queues |
+ * | delete, getAndDelete | is the deletion of a range with one key, which keeps queues |
  * | watch | checks the content types |
  * | other writes | the nodes reject them |
  */

@@ -61,11 +61,21 @@ labTest("no write of a key replaces or hides the data of a finished job", async 
     const codes = [
       await codeOf(store.put(key, 1, { ttl: "1d" })),
       await codeOf(store.touch(key, null)),
-      await codeOf(store.getAndDelete(key)),
     ];
-    assert.equal(codes, ["conflict", "conflict", "conflict"], key);
+    assert.equal(codes, ["conflict", "conflict"], key);
+    assert.is(await store.getAndDelete(key), undefined, key);
   }
   await assertUnchanged();
+});
+
+labTest("`getAndDelete` of a store takes a key, and leaves an unfinished job", async (kv) => {
+  const [jobs, store] = [kv.jobs("hr"), kv.typed(json<number>(), "hr/")];
+  await jobs.add("1", { id: "7" });
+  await store.put("job/8", 2);
+  assert.is(await store.getAndDelete("job/7"), undefined);
+  assert.is((await jobs.get("7"))?.state, "due");
+  assert.is((await store.getAndDelete("job/8"))?.value, 2);
+  assert.is(await store.getAndDelete("job/8"), undefined);
 });
 
 labTest("an import may replace a result, and a key of the program stays writable", async (kv) => {
