@@ -93,12 +93,19 @@ export class Writer {
   }
 
   text(value: string): this {
-    if (value.length >= 0x100 || !isAscii(value)) {
-      return this.field(0xd9, encoder.encode(value));
-    }
+    if (value.length >= 0x100) return this.field(0xd9, encoder.encode(value));
     // A loop writes a short text of ASCII faster than the encoder.
+    const data = this.#data;
+    const start = this.#at + 2;
+    let all = 0;
+    for (let at = 0; at < value.length; at++) {
+      const unit = value.charCodeAt(at);
+      data[start + at] = unit;
+      all |= unit;
+    }
+    if (all >= 0x80) return this.field(0xd9, encoder.encode(value));
     this.byte(0xd9).byte(value.length);
-    for (let at = 0; at < value.length; at++) this.byte(value.charCodeAt(at));
+    this.#at += value.length;
     return this;
   }
 

@@ -10,7 +10,7 @@ import { objectValues } from "../../../api/operations/input.ts";
 import { newJobFields, newJobOf } from "../store/job-fields.ts";
 import type { CheckedCall, HttpOperation } from "../../../api/operations/operation.ts";
 import { defaultLimits } from "../../../limits.ts";
-import { partsOfToken } from "../state/job-rows.ts";
+import { isJobToken } from "../state/job-rows.ts";
 import { badRequest, type Result } from "../../../store/failure.ts";
 import {
   countField,
@@ -113,13 +113,7 @@ function chainFields(answers: readonly AddedAnswer[]) {
 
 const tokenForm = "a JSON array with the `token` of each job, from the last answer about it";
 
-const token = v.message(
-  v.pipe(
-    v.string(),
-    v.check((text) => partsOfToken(text) !== null),
-  ),
-  tokenForm,
-);
+const token = v.message(v.pipe(v.string(), v.check(isJobToken)), tokenForm);
 
 const tokens = withTraits(
   v.pipe(

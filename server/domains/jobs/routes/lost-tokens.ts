@@ -5,7 +5,7 @@ import { watchedTokensMax } from "../../../../client/wire/step-records.ts";
 import { jsonKind } from "../../../api/operations/answer-kinds.ts";
 import { operation } from "../../../api/operations/command.ts";
 import { heldAtMost, timeParameter } from "../../../api/operations/common-fields.ts";
-import { dueKey, duePrefix, partsOfToken } from "../state/job-rows.ts";
+import { dueKey, duePrefix, isJobToken, partsOfToken } from "../state/job-rows.ts";
 import { badRequest, type Result } from "../../../store/failure.ts";
 import { documented, namedObject, optionalField } from "../../../store/field.ts";
 import { ofQueue } from "../store/fields.ts";
@@ -68,7 +68,7 @@ export const getLostTokens = operation({
   ),
   async run(_, { queue, tokens: text, wait = 0 }, call) {
     const tokens = text.split(",");
-    if (tokens.length > watchedTokensMax || tokens.some((each) => partsOfToken(each) === null))
+    if (tokens.length > watchedTokensMax || tokens.some((each) => !isJobToken(each)))
       return badRequest(
         `\`tokens\` is a list of 1 to ${watchedTokensMax} tokens of jobs, separated by commas`,
         "tokens",

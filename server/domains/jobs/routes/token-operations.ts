@@ -9,7 +9,7 @@ import { booleanField, listField, pauseField } from "../../../api/operations/com
 import { wallTimeField } from "../store/job-fields.ts";
 import { jsonContent, sendOperation } from "../../../api/operations/sending.ts";
 import { holdField, stepNameField } from "../store/step-fields.ts";
-import { partsOfToken } from "../state/job-rows.ts";
+import { isJobToken } from "../state/job-rows.ts";
 import { badRequest } from "../../../store/failure.ts";
 import {
   countField,
@@ -28,7 +28,7 @@ export const tokenOfJob = withTraits(
   v.pipe(
     documented(v.string(), "The `token` of the job, from the last answer about it."),
     refusedIf(
-      (text) => partsOfToken(text) === null,
+      (text) => !isJobToken(text),
       (field) =>
         badRequest("the path does not name a job; use the `token` that POST has returned", field),
     ),

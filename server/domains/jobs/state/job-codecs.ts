@@ -18,15 +18,12 @@ import {
   type JobMove,
   type PutJobOperation,
 } from "./job-operations.ts";
-import { neverMs, partsOfToken } from "./job-rows.ts";
+import { isJobToken, neverMs } from "./job-rows.ts";
 
 /** Maximum bytes of an operation or a move besides its texts and values. */
 const overheadBytes = 64;
 
-export const tokenCodec: codec.Codec<string> = codec.checked(
-  codec.text(keyBytesMax),
-  (token) => partsOfToken(token) !== null,
-);
+export const tokenCodec: codec.Codec<string> = codec.checked(codec.text(keyBytesMax), isJobToken);
 
 /** The result of a job. */
 export const contentCodec: codec.Codec<FinishJobOperation["result"]> = {

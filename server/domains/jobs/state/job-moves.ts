@@ -215,10 +215,11 @@ function finishJob(
   rules: RecordRules,
 ): boolean {
   const { rows, revision } = scope;
-  const job = jobWithToken(rows, queue, token);
+  const jobs = jobsIn(rows);
+  const job = jobs.withToken(queue, tokenAfterRelease(rows, queue, token));
   if (job === null) return false;
   if (rules.hasParts) keepRecap(scope, job, job.state.isTaken !== true);
-  jobsIn(rows).change(job, null);
+  jobs.change(job, null);
   const { id, state, stateBytes } = job;
   if (state.isTaken !== true) return true;
   countEnd(rows, queue, "finished");

@@ -9,7 +9,7 @@ import type { RowReader } from "../../../state/rows/rows.ts";
 import { JobListing } from "./job-listing.ts";
 import { isMigrating } from "./job-migration.ts";
 import { recordPrefix } from "./job-record.ts";
-import { duePrefixOf, jobOfKey, jobOfValueKey, mayBeOfJob, partsOfToken } from "./job-rows.ts";
+import { duePrefixOf, jobOfKey, jobOfValueKey, mayBeOfJob, isJobToken } from "./job-rows.ts";
 import { JobView } from "./job-view.ts";
 import { hasOrphans } from "./orphans.ts";
 import { isAddress, namesParts } from "./part-addresses.ts";
@@ -55,5 +55,5 @@ export const jobReads: View = {
 function countKeyedJobs(rows: RowReader, query: CountQuery): CountResult {
   if (!isMigrating(rows)) return { type: "count", count: 0, rest: null };
   const tokenAt = duePrefixOf(query.range)?.length;
-  return count(rows, query, (key) => partsOfToken(key.slice(tokenAt)) !== null);
+  return count(rows, query, (key) => isJobToken(key.slice(tokenAt)));
 }

@@ -186,7 +186,7 @@ export const jobToken = (dueMs: number, id: string, lane = ""): string =>
 export const tokenOf = ({ lane, dueMs, ordinal, id }: TokenParts): string =>
   ordinal === 0
     ? jobToken(dueMs, id, lane)
-    : `${lane}${digitsOf(dueMs)}.${digitsOf(ordinal)}-${id}`;
+    : `${lane}${digitsOf(dueMs)}.${String(ordinal).padStart(timeDigits, "0")}-${id}`;
 
 export interface TokenParts {
   readonly lane: string;
@@ -198,10 +198,12 @@ export interface TokenParts {
   readonly id: string;
 }
 
+export const isJobToken = (text: string): boolean => tokenForm.test(text);
+
 /** Null if `token` is not one of a job. */
 export function partsOfToken(token: string): TokenParts | null {
   // Groups in the expression would take twice as long.
-  if (!tokenForm.test(token)) return null;
+  if (!isJobToken(token)) return null;
   const dash = token.indexOf("-");
   const start = token.startsWith("_") ? token.indexOf(".", isInJobGroupLane(token) ? 3 : 0) + 1 : 0;
   const ordinal = dash === start + timeDigits ? 0 : numberAt(token, dash - timeDigits);

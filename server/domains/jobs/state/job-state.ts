@@ -51,10 +51,17 @@ export function firstFields(fields: JsonFields): JobState {
 const known = new Map<number, { readonly bytes: Uint8Array; readonly state: JobState }>();
 const knownMax = 2_048;
 const knownBytesMax = 256;
+/** The new jobs of an entry usually share the very same bytes. */
+let last: { readonly bytes: Uint8Array; readonly state: JobState } | undefined;
 
 /** Fields that are missing or invalid are left out. */
 export function jobStateIn(bytes: Uint8Array): JobState {
   if (bytes.length > knownBytesMax) return parsedState(bytes);
+  if (bytes !== last?.bytes) last = { bytes, state: knownStateIn(bytes) };
+  return last.state;
+}
+
+function knownStateIn(bytes: Uint8Array): JobState {
   let hash = 0;
   for (let at = 0; at < bytes.length; at++) hash = (31 * hash + (bytes[at] as number)) & 0xffffff;
   const found = known.get(hash);
@@ -217,8 +224,8 @@ export function steppedState(state: JobState, countsErrors: boolean): JobState {
 export const hasBegun = ({ attempt, clearedLeases }: JobState): boolean =>
   attempt > 0 || clearedLeases !== undefined;
 
-export const usesSteps = (state: JobState): boolean =>
-  stepFields.some((name) => state[name] !== undefined);
+export const usesSteps = ({ clearedLeases, suspension, parent }: JobState): boolean =>
+  (clearedLeases ?? suspension ?? parent) !== undefined;
 
 const lostLeasesOf = ({ isTaken, lostLeases }: JobState): number | undefined =>
   isTaken === true ? (lostLeases ?? 0) + 1 : lostLeases;

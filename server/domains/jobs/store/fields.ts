@@ -6,7 +6,7 @@ import {
   nameSegment,
   valueProperties,
 } from "../../../api/operations/common-fields.ts";
-import { jobLeaseMsDefault, partsOfToken } from "../state/job-rows.ts";
+import { jobLeaseMsDefault, isJobToken } from "../state/job-rows.ts";
 import { documented, natural, needsWord, optionalField, withTraits } from "../../../store/field.ts";
 import { valueJson } from "../../../store/format/json-row.ts";
 import { queueNameProblem } from "../../../store/format/transaction-json.ts";
@@ -31,13 +31,7 @@ export const waitHelp = "maximum time to wait for a job, or for its end (default
 
 /** The place at which a listing continues. */
 export const cursorField = optionalField(
-  v.message(
-    v.pipe(
-      v.string(),
-      v.check((text) => partsOfToken(text) !== null),
-    ),
-    "`next` of the page before",
-  ),
+  v.message(v.pipe(v.string(), v.check(isJobToken)), "`next` of the page before"),
   "`next` of the page before.",
 );
 

@@ -6,7 +6,7 @@ import {
   isWallLane,
   jobToken,
   leaseLane,
-  partsOfToken,
+  isJobToken,
   priorityOf,
   scheduleLane,
   tokenOfDueKey,
@@ -58,7 +58,7 @@ export async function lanesOf(
   if (!listed.ok) return listed;
   const found = listed.prefixes
     .map((prefix) => tokenOfDueKey(queue, prefix))
-    .filter((lane) => partsOfToken(jobToken(0, "0", lane)) !== null);
+    .filter((lane) => isJobToken(jobToken(0, "0", lane)));
   const lanes = ["", ...found.filter((lane) => lane !== scheduleLane)];
   return {
     ok: true,

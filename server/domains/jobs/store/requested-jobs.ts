@@ -8,7 +8,7 @@
 
 import { Buffer } from "node:buffer";
 import * as v from "valibot";
-import { dueKey, partsOfToken } from "../state/job-rows.ts";
+import { dueKey, isJobToken, partsOfToken } from "../state/job-rows.ts";
 import { operationsMax, type TransactionCondition } from "../../../state/commands/transaction.ts";
 import { hashOfLink } from "../state/step-records.ts";
 import { endReading, Fields } from "../../../store/format/json-fields.ts";
@@ -119,7 +119,7 @@ function readJobCondition(fields: Fields): TransactionCondition {
   const [queue, token] = [fields.text("queue"), fields.text("token")];
   const problem = queueNameProblem(queue);
   if (problem !== null) fields.fail("queue", problem);
-  if (partsOfToken(token) === null) fields.wrong("token", "the `token` of the job");
+  if (!isJobToken(token)) fields.wrong("token", "the `token` of the job");
   const not = fields.boolean("not", false);
   fields.end();
   return { kind: "exists", key: dueKey(queue, token), not };
@@ -148,7 +148,7 @@ export function readQueue(fields: Fields): string {
 
 function readToken(fields: Fields): string {
   const token = fields.text("token");
-  if (partsOfToken(token) === null)
+  if (!isJobToken(token))
     fields.wrong("token", "the `token` of the job, from the last answer about it");
   return token;
 }
