@@ -7,7 +7,7 @@ export const receiptType = "application/x-kv-import-receipt";
 
 const folderForm = /.\/(?:job|due|progress|imported)\//s;
 const untypedForm =
-  /.\/(?:job\/[\w-]+\.(?:done|result|parent|steps\d{3})|due\/(?:_|\d{14})[^/]*)$/s;
+  /.\/(?:job\/[\w-]+(?:\.(?:done|result|parent|steps\d{3}))?|due\/(?:_|\d{14})[^/]*)$/s;
 
 /** Whether a key or a prefix lies in a folder that a queue may have. */
 export const mayBeInQueue = (name: string): boolean => folderForm.test(name);
@@ -19,5 +19,5 @@ export const isProgressOrReceipt = (row: {
   (row.contentType === progressType && row.key.includes("/progress/", 1)) ||
   (row.contentType === receiptType && row.key.includes("/imported/", 1));
 
-/** Whether the key has the name of a kept id, a result, steps, a setting or the state of a job. */
+/** Whether the key has the name of a kept id, a result, steps, a setting, or the value or the state of a job. */
 export const hasNameOfQueueData = (key: string): boolean => untypedForm.test(key);

@@ -68,10 +68,17 @@ labTest("no write of a key replaces or hides the data of a finished job", async 
   await assertUnchanged();
 });
 
-labTest("`getAndDelete` of a store takes a key, and leaves an unfinished job", async (kv) => {
+labTest("a store reads and takes a key, but no unfinished job", async (kv) => {
   const [jobs, store] = [kv.jobs("hr"), kv.typed(json<number>(), "hr/")];
   await jobs.add("1", { id: "7" });
   await store.put("job/8", 2);
+  const valuesAt = async (key: string) => [
+    (await store.get(key))?.value,
+    (await store.getMany([key]))[0]?.value,
+    await kv.transact((tx) => tx.get(store, key)),
+  ];
+  assert.equal(await valuesAt("job/7"), [undefined, undefined, undefined]);
+  assert.equal(await valuesAt("job/8"), [2, 2, 2]);
   assert.is(await store.getAndDelete("job/7"), undefined);
   assert.is((await jobs.get("7"))?.state, "due");
   assert.is((await store.getAndDelete("job/8"))?.value, 2);
