@@ -79,6 +79,13 @@ export function withDefaults<O extends AnyJobOptions>(
   );
 }
 
+/** A queue with a default group looks like the jobs of one customer, but all calls except `add` would reach those of the others. */
+export function checkWholeQueue(defaults: JobDefaults | null, method: string): void {
+  if (defaults?.group === undefined) return;
+  const detail = `${method} concerns all groups, and a queue with a default \`group\` only adds jobs; call it on the queue without that default, or use \`group(name)\``;
+  throw badArgument(detail, "group", { outcome: "not_applied" });
+}
+
 /** Without their group, the jobs of a schedule would escape its limit, its pause and its deletion. */
 export function withScheduleDefaults<O extends AnyJobOptions>(
   defaults: JobDefaults | null,

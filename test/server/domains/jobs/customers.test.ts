@@ -221,6 +221,36 @@ story("an unset group is neither a default, nor removes one", async ({ kv }) => 
   assert.is((await rejection(own.add("v", { group: null } as never))).field, "group");
 });
 
+story("a queue with a default group reaches no job of another group", async (lab) => {
+  const jobs = lab.kv.jobs("q");
+  const own = jobs.with({ group: "acme", keep: "1h" });
+  await jobs.add("v", { id: "theirs", group: "zenith" });
+  const calls = [
+    () => own.get("theirs"),
+    () => own.result("theirs"),
+    () => own.progress("theirs"),
+    () => own.signal("theirs", "go"),
+    () => own.cancel("theirs"),
+    () => lab.kv.transact((tx) => tx.cancel(own, "theirs")),
+    () => lab.kv.transact((tx) => tx.signal(own, "theirs", "go")),
+    () => own.list("due").toArray(),
+    () => own.count(),
+    () => own.take(),
+    () => own.work(() => {}),
+    () => own.pause(),
+    () => own.delete(),
+  ];
+  for (const call of calls)
+    assert.is((await rejection((async () => call())())).field, "group", String(call));
+  assert.is((await jobs.get("theirs"))?.state, "due");
+
+  await (await own.add("v", { delay: "1h" })).cancel();
+  const added = await own.add("v");
+  assert.is((await own.group("acme").list("due").toArray()).length, 1);
+  startWorker(jobs, () => "done");
+  assert.is(await added.result(), "done");
+});
+
 testScene("a job that a worker of the failed jobs has finished runs again", async (scene) => {
   await scene.add("q", "v", { id: "j", group: "g", retry: ["1h"] });
   await fail(scene);

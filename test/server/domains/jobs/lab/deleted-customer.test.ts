@@ -84,9 +84,9 @@ story("a deleted customer leaves no row, and none comes back", async (lab) => {
         const options = { id: `${name}-${kind}-${at}`, delay: kind === "delayed" ? "7d" : 0 };
         await queue.add(`${kind} ${name}`, { ...options, group: name });
       }
-      await queue.signal(`${name}-waiting-${at}`, "other", name);
+      await kv.jobs(queue.name).signal(`${name}-waiting-${at}`, "other", name);
       await queue.add(`delayed ${name}`, { id: `${name}-cancelled`, delay: "1d", group: name });
-      await queue.cancel(`${name}-cancelled`);
+      await kv.jobs(queue.name).cancel(`${name}-cancelled`);
     }
   }
   await lab.sleep("3s");
