@@ -379,15 +379,24 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
           list(this.#txListing({ ...selection, reverse: given.reverse }), limit);
         const isStored = !hasDefaults(order.defaults);
         await checkStoredElements(order, () => this.#pages(given, { once: false }));
-        for (const each of await this.#spelled(given))
+        for (const each of await this.#spelled(given)) {
           lists.push(
             await (isStored ? stored(each) : entriesWithDefaults(each, { ...order, list: stored })),
           );
+          await this.#checkHidden(each);
+        }
         const [only = [], other] = lists;
         if (other === undefined && isStored) return only;
         return mergedEntries(lists, order).slice(0, given.limit);
       },
     };
+  }
+
+  /** No condition can name a hidden default. A read outside of the transaction rejects if the result depends on one. */
+  async #checkHidden(query: GivenQuery): Promise<void> {
+    if ((await this.#definition.hidden?.matter(this.#port, equalsOf(query))) !== true) return;
+    const options = { ...this.#pageOptions(query), keysOnly: true };
+    for await (const _ of this.#port.keys.list(options, this.#source(query)));
   }
 
   #txListing(given: GivenQuery): TxListing {
@@ -490,7 +499,8 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     const [source, defaults] = [this.#storedSource(query), this.#definition.defaults?.() ?? {}];
     const { read } = this.#port;
     const declared = hasDefaults(defaults) ? readWithDefaults(read, defaults) : read;
-    const checked = this.#definition.hidden?.readOf(this.#port, declared) ?? declared;
+    const checked =
+      this.#definition.hidden?.readOf(this.#port, declared, equalsOf(query)) ?? declared;
     return checked === read ? source : { ...source, read: checked };
   }
 
@@ -537,6 +547,8 @@ function throwIfBlocked(
 }
 
 type GivenQuery = GivenSelection & IndexListOptions;
+
+const equalsOf = ({ equals = [] }: GivenQuery) => equals as readonly FieldValue[];
 
 /** The program may change its query as soon as a call returns. Throws `bad_request` if the selection is invalid. */
 function queryAtCall(query: GivenQuery): GivenQuery {

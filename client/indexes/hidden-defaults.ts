@@ -4,20 +4,23 @@
  *
  *   1. A field has a default if a branch of its union has one, or if a stored sample shows a value without the field.
  *   2. A read sends that default as unknown, so the nodes reject it if they meet a value without the field.
- *   3. The client then reads all keys. If one shows a default, the read rejects, and names the repair. Otherwise the field is
- *      optional in those values, and this client reads the index without the default from then on.
+ *   3. The client then reads the selected values without the field. If one shows a default, the read rejects, and names the repair.
+ *      Otherwise the field is optional in those values. Each read checks that again, because older code may still write.
  */
 
 import type { RequestPort } from "../requests/port.ts";
 import { attempt } from "../values/attempt.ts";
 import { bytesOf } from "../values/bytes.ts";
 import { jsonArgumentsOf, type Codec } from "../values/codec.ts";
-import type { Entry } from "../values/entry.ts";
+import { entryOfJson, type Entry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
 import { hasFields, type Path } from "../values/parts.ts";
-import { isConnective, keyField, type Defaults } from "../wire/query.ts";
+import { isConnective, keyField, queryLimits } from "../wire/query.ts";
+import type { Defaults, JsonObject, WireQuery } from "../wire/query.ts";
 import { pagesOf } from "../keys/listing.ts";
-import { onlySignal, recencyOf, type CallOptions } from "../requests/options.ts";
+import { sendQuery } from "../keys/send-query.ts";
+import { recencyOf, type CallOptions, type RecencyOptions } from "../requests/options.ts";
+import type { FieldValue } from "./field-types.ts";
 import { readWithDefaults } from "./index-defaults.ts";
 import type { IndexDefinition } from "./index-parameters.ts";
 import { pathOf } from "./spellings.ts";
@@ -30,17 +33,12 @@ export interface DefaultSource {
   of(fields: readonly string[], options: { readonly hidden: readonly string[] }): Defaults;
   /** Undefined if the schema hides no default of the field. */
   hidingOf(field: string): "default" | "unknown" | undefined;
+  /** False if a read cannot show this stored form for the missing field. */
+  mayShow(field: string, json: unknown): boolean;
 }
 
-interface Findings {
-  /** Whether a sample shows a default, by field. */
-  readonly trials: Map<string, boolean>;
-  /** For each client, the indexes in which no value that lacks a field shows a default. */
-  readonly optional: WeakMap<object, Set<string>>;
-}
-
-/** By the schema or the codec, because a program may make a store for each request. */
-const findings = new WeakMap<object, Findings>();
+/** Whether a sample shows a default, by field. By the schema or the codec, because a program may make a store for each request. */
+const trialsByReader = new WeakMap<object, Map<string, boolean>>();
 
 /** Several samples, because the branches of a union may differ. */
 const samplesMax = 16;
@@ -49,56 +47,104 @@ export class HiddenDefaults {
   readonly #codec: Codec<unknown>;
   readonly #definition: IndexDefinition;
   readonly #source: () => DefaultSource;
-  readonly #findings: Findings;
+  readonly #trials: Map<string, boolean>;
 
   constructor(codec: Codec<unknown>, definition: IndexDefinition, source: () => DefaultSource) {
     this.#codec = codec;
     this.#definition = definition;
     this.#source = source;
     const reader = jsonArgumentsOf(codec)?.schema ?? codec;
-    this.#findings = findings.get(reader) ?? { trials: new Map(), optional: new WeakMap() };
-    findings.set(reader, this.#findings);
+    this.#trials = trialsByReader.get(reader) ?? new Map();
+    trialsByReader.set(reader, this.#trials);
   }
 
-  /** Returns `declared`, which sends the declared defaults, if the schema can hide no default. */
-  readOf(port: RequestPort, declared: Read): Read {
-    const { prefix, fields, flat } = this.#definition;
-    const source = this.#source();
-    const doubted = fields.filter((field) => source.hidingOf(field) !== undefined);
-    // The nodes take no defaults for an index with such a name.
-    if (doubted.length === 0 || fields.some((each) => each === keyField || isConnective(each)))
-      return declared;
-    const [{ optional }, index] = [this.#findings, JSON.stringify([prefix, fields, flat])];
+  /** Returns `declared`, which sends the declared defaults, if the schema can hide no default that `equals` selects. */
+  readOf(port: RequestPort, declared: Read, equals: readonly FieldValue[]): Read {
+    const doubted = this.#doubted(equals);
+    if (doubted.length === 0) return declared;
+    let isChecked = false;
     return async (request, options) => {
-      if (optional.get(port)?.has(index) === true) return declared(request, options);
-      const hidden = await this.#withDefault(doubted, port, options);
+      const hidden = isChecked ? [] : await this.#withDefault(doubted, port, options);
       if (hidden.length === 0) return declared(request, options);
       try {
-        return await readWithDefaults(port.read, source.of(fields, { hidden }))(request, options);
+        const defaults = this.#source().of(this.#definition.fields, { hidden });
+        return await readWithDefaults(port.read, defaults)(request, options);
       } catch (error) {
         if (!KvError.is(error, "conflict") || error.field !== "unknownDefaults") throw error;
-        await this.#checkOptional(hidden, port, onlySignal(options));
-        optional.set(port, (optional.get(port) ?? new Set<string>()).add(index));
+        for (const field of hidden)
+          await this.#checkOptional(field, this.#lacking(field, equals), port, recencyOf(options));
+        isChecked = true;
         return declared(request, options);
       }
     };
   }
 
+  /** Whether a hidden default may decide which values `equals` selects, or in which order. */
+  async matter(port: RequestPort, equals: readonly FieldValue[]): Promise<boolean> {
+    return (await this.#withDefault(this.#doubted(equals), port, {})).length > 0;
+  }
+
+  #doubted(equals: readonly FieldValue[]): string[] {
+    const [{ fields }, source] = [this.#definition, this.#source()];
+    // The nodes take no defaults for an index with such a name.
+    if (fields.some((each) => each === keyField || isConnective(each))) return [];
+    return fields.filter((field, at) => {
+      const asked = equals[at] ?? null;
+      return (
+        source.hidingOf(field) !== undefined && (asked === null || source.mayShow(field, asked))
+      );
+    });
+  }
+
+  /** A query for at least the values that lack the field, and that the other fields of `equals` select. */
+  #lacking(lacked: string, equals: readonly FieldValue[]): WireQuery {
+    const [{ fields, flat }, source] = [this.#definition, this.#source()];
+    const isFixed = (field: string, at: number): boolean =>
+      (equals[at] ?? null) !== null && source.hidingOf(field) === undefined;
+    const tests = fields.flatMap((field, at): JsonObject[] => {
+      const name = field.replace(/\[\]$/, "");
+      if (field === lacked) return name.includes("[]") ? [] : [{ [name]: null }];
+      const operator = field.includes("[]") ? "has" : "equals";
+      return isFixed(field, at) ? [{ [name]: { [operator]: equals[at] } }] : [];
+    });
+    const defaults = source.of(fields.filter(isFixed), { hidden: [] });
+    return { where: { AND: tests }, flat, ...defaults, limit: queryLimits.rows, mayEndEarly: true };
+  }
+
   async #withDefault(fields: string[], port: RequestPort, options: Parameters<Read>[1]) {
-    const { trials } = this.#findings;
+    const trials = this.#trials;
     const isCertain = (field: string): boolean => this.#source().hidingOf(field) === "default";
     const open = fields.filter((field) => !isCertain(field) && !trials.has(field));
     if (open.length > 0) {
       const entries = this.#entries(port, { ...recencyOf(options), limit: samplesMax });
       const samples: Entry[] = [];
       for await (const entry of entries) samples.push(entry);
-      for (const field of samples.length > 0 ? open : [])
+      for (const field of samples.length > 0 ? open : []) {
+        const jsons = samples.map(({ value }) => indexedJsonIn(value));
+        // The first keys may all belong to a branch without the field.
+        if (jsons.length === samplesMax && !jsons.some((json) => hasField(json, field)))
+          jsons.push(...(await this.#having(field, port, recencyOf(options))));
         trials.set(
           field,
-          samples.some((sample) => this.#fillsIn(indexedJsonIn(sample.value), field)),
+          jsons.some((json) => this.#fillsIn(json, field)),
         );
+      }
     }
     return fields.filter((field) => isCertain(field) || trials.get(field) === true);
+  }
+
+  /** The JSON of some values that have the field. A node of 2.0.0 has no queries. */
+  async #having(field: string, port: RequestPort, read: RecencyOptions): Promise<unknown[]> {
+    const { prefix, flat } = this.#definition;
+    const where = { [field.replace(/\[\].*/, "")]: { not: null } };
+    const query = { where, flat, limit: samplesMax, mayEndEarly: true };
+    try {
+      const { rows } = await sendQuery(port.read, { prefix, query }, read);
+      return rows.map((row) => indexedJsonIn(entryOfJson(row).value));
+    } catch (error) {
+      if (KvError.is(error, "not_found")) return [];
+      throw error;
+    }
   }
 
   /** Whether a read shows the field if the sample lacks it, or lacks one of its parents. */
@@ -114,18 +160,20 @@ export class HiddenDefaults {
     return hasField(attempt(() => this.#codec.decode(bytes))?.value, field);
   }
 
-  async #checkOptional(fields: string[], port: RequestPort, call: CallOptions): Promise<void> {
-    for await (const { key, value } of this.#entries(port, call)) {
-      const json = indexedJsonIn(value);
-      const lacks = (field: string): boolean =>
-        [fieldAt(json, field.replace(/\[\]$/, ""))].flat().includes(undefined);
-      const field = fields.find((each) => lacks(each) && this.#shows(new Uint8Array(value), each));
-      if (field === undefined) continue;
-      const options = this.#definition.flat ? ", { flat: true }" : "";
-      const advice = `call migrateAll(${JSON.stringify([field])}${options}) on the store`;
-      const detail = `${key} lacks \`${field}\`, whose default a union, a pipe or a function hides from the index; ${advice}`;
-      throw new KvError("conflict", detail, { field: "unknownDefaults", key });
-    }
+  async #checkOptional(field: string, query: WireQuery, port: RequestPort, read: RecencyOptions) {
+    const { prefix, flat } = this.#definition;
+    let cursor: string | undefined;
+    do {
+      const page = await sendQuery(port.read, { prefix, query: { ...query, cursor } }, read);
+      for (const { key, value } of page.rows.map(entryOfJson)) {
+        const parts = [fieldAt(indexedJsonIn(value), field.replace(/\[\]$/, ""))].flat();
+        if (!parts.includes(undefined) || !this.#shows(value, field)) continue;
+        const advice = `call migrateAll(${JSON.stringify([field])}${flat ? ", { flat: true }" : ""}) on the store`;
+        const detail = `${key} lacks \`${field}\`, whose default a union, a pipe or a function hides from the index; ${advice}`;
+        throw new KvError("conflict", detail, { field: "unknownDefaults", key });
+      }
+      cursor = page.next;
+    } while (cursor !== undefined);
   }
 
   #entries(port: RequestPort, options: CallOptions & { readonly limit?: number }) {

@@ -31,6 +31,8 @@ interface Level {
   /** The names below this level. */
   readonly rest: readonly string[];
   absences: readonly Absence[] | typeof opaque | typeof disputed | typeof varying;
+  /** The absences, also after they have turned out to differ. */
+  readonly branches?: readonly Absence[];
 }
 
 export class FieldDefaults {
@@ -73,6 +75,18 @@ export class FieldDefaults {
     return values.includes(disputed) ? "default" : values.includes(opaque) ? "unknown" : undefined;
   }
 
+  /** False if each branch of the schema shows a constant for the missing field, and no branch shows this JSON. */
+  mayShow(field: string, json: unknown): boolean {
+    return this.#levelsOf(field).some(({ branches, rest }) => {
+      if (branches === undefined) return true;
+      if (rest.length > 0 || field.includes("[]")) return branches.length > 0;
+      return branches.some((read) => {
+        const shown = read();
+        return shown === json || shown === varying || isRecent(shown) || !isAlike(shown, read());
+      });
+    });
+  }
+
   #levelsOf(field: string): Level[] {
     if (this.#schema === undefined || field === keyField) return [];
     let levels = this.#levels.get(field);
@@ -104,7 +118,8 @@ function levelsOf(schema: StandardSchema | null, field: string): Level[] {
     if (name !== written)
       parents = branchesOf(parents)?.flatMap((it) => partsOfSchema(it).element ?? it) ?? null;
     const hasDefault = absences.some((read) => (read() ?? null) !== null);
-    return { ...place, absences: hasDefault ? absences : [] };
+    const branches = hasDefault ? absences : [];
+    return { ...place, absences: branches, branches };
   });
 }
 

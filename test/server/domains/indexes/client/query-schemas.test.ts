@@ -174,11 +174,36 @@ for (const [name, typing] of Object.entries({
     await refused(index.list(query).toArray(), "conflict", remedy);
     await refused(index.first(query), "conflict", remedy);
     await refused(index.count(query), "conflict", remedy);
+    const listed = () => kv.transact((tx) => tx.list(index, query));
+    await refused(listed(), "conflict", remedy);
     await store.migrateAll(["d"]);
     assert.equal(await index.keys(query).toArray(), ["bare", "whole"]);
     assert.equal(await index.keys().toArray(), ["optional", "bare", "whole"]);
+    assert.is((await listed()).length, 2);
+    await old.put("later", { k: 1 });
+    await refused(index.count(query), "conflict", /\/later/);
+    await refused(listed(), "conflict", /\/later/);
   });
 }
+
+story("a function's default is found after many keys of another branch", async (kv) => {
+  const others = Object.fromEntries(Array.from({ length: 20 }, (_, at) => [`a${at}`, { k: 2 }]));
+  const typing = json((value) => Mixed.parse(value));
+  const { old, store } = await storeOf(kv, typing, { ...others, whole: { k: 1, d: 1 } });
+  await store.index(["d"]).create();
+  await old.put("bare", { k: 1 });
+  await refused(store.index(["d"]).count({ equals: [1] }), "conflict", /\/bare/);
+});
+
+story("a hidden default concerns only the reads that could select its value", async (kv) => {
+  const { old, store } = await storeOf(kv, Mixed, { a: { k: 1, d: 7 }, b: { k: 2 } });
+  const [byD, byKind] = [store.index(["d"]), store.index(["k", "d"] as never)];
+  await Promise.all([byD.create(), byKind.create()]);
+  await old.put("bare", { k: 1 });
+  assert.is(await byD.count({ equals: [7] }), 1);
+  assert.equal(await byKind.keys({ equals: [2] } as never).toArray(), ["b"]);
+  await refused(byKind.keys({ equals: [1] } as never).toArray(), "conflict", /\/bare/);
+});
 
 story("the message for a mistake in a query names its remedy", async (kv) => {
   const { store } = await storeOf(kv, json(), {});
