@@ -9,7 +9,8 @@
  * If a function takes part in reading the field, a fixed list of trial values decides the kind.
  *
  * Older values may have a type that a read converts, as "5" for `z.coerce.number()`. No translation finds them all, so the query
- * names the other types, and the nodes reject it if they meet such a value.
+ * names the other types, and the nodes reject it if they meet such a value. For older spellings of a text, the query names the
+ * foldings of the field (`field-foldings.ts`).
  */
 
 import { isSpellingOf, storedFormOf, type Probe } from "../indexes/spellings.ts";
@@ -20,8 +21,10 @@ import { readTypesOf } from "../values/read-types.ts";
 import { isDateText } from "../values/respelling.ts";
 import { partsOfSchema, type SchemaParts } from "../values/schema-parts.ts";
 import { checkOf, type StandardSchema } from "../values/schema.ts";
+import type { Folding } from "../wire/foldings.ts";
 import { compareScalars, type Scalar, type StoredType } from "../wire/query.ts";
 import type { Value } from "./checked-filter.ts";
+import { evidenceOf, foldingsIn, trialTexts, type Evidence } from "./field-foldings.ts";
 
 export type Bound = "lt" | "lte" | "gt" | "gte";
 
@@ -43,6 +46,9 @@ interface Fallback {
   readonly value: unknown;
 }
 
+/** By the only schema of a field, because a program may make a store for each request. */
+const knownEvidence = new WeakMap<StandardSchema, Evidence>();
+
 export class FieldForm {
   readonly #field: string;
   readonly #probes: readonly Probe[];
@@ -52,6 +58,9 @@ export class FieldForm {
   readonly #converted: readonly StoredType[];
   /** The form in which a put stores an instant: as `toISOString` does, as one other text, or as the program has spelled it. */
   readonly #instants: "iso" | "other" | "any" | "unknown";
+  /** Undefined if the field is no text. */
+  readonly #evidence: Evidence | undefined;
+  readonly #hasFunction: boolean;
 
   constructor({ field, schemas, probes }: FieldSource) {
     this.#field = field;
@@ -73,6 +82,23 @@ export class FieldForm {
       ...(coerces && kinds.length === 0 && kindsRead ? coercedTypes(kindsRead) : []),
     ];
     this.#instants = instantsOf(probes, kindsRead);
+    this.#hasFunction = kinds.length > 0;
+    if (kindsRead?.includes("string") === false) return;
+    const only = schemas?.length === 1 ? schemas[0] : undefined;
+    this.#evidence =
+      (only && knownEvidence.get(only)) ??
+      evidenceOf(
+        [...probes.map(({ read }) => read), ...(parts ?? []).flatMap((it) => it.respell ?? [])],
+        [...trialTexts, probes[0]?.sampled, ...(types ?? []).map(({ value }) => value)],
+      );
+    if (only !== undefined) knownEvidence.set(only, this.#evidence);
+  }
+
+  /** A function may reject all trial texts, so a value of the query is one more trial. */
+  foldings(asked: Value | undefined): Folding[] {
+    if (this.#evidence === undefined) return [];
+    const readers = this.#hasFunction ? this.#probes.map(({ read }) => read) : [];
+    return foldingsIn(evidenceOf(readers, [asked], this.#evidence));
   }
 
   /** The types that the nodes can compare. Undefined if they can compare all types. */

@@ -9,7 +9,7 @@
  *   2. The call checks and copies its filter at once (`checked-filter.ts`), and compares it with the schema (`field-fit.ts`).
  *   3. Each value gets its stored forms (`wire-filter.ts`, `field-forms.ts`). If the schema of a field cannot be inspected, the
  *      first query of that field fetches a stored value as a sample.
- *   4. The defaults and the stored types of the named fields join the query (`field-defaults.ts`).
+ *   4. The defaults, the stored types and the foldings of the named fields join the query (`field-defaults.ts`, `field-foldings.ts`).
  *   5. It waits for the client's earlier writes under the prefix, and sends the request (`keys/send-query.ts`).
  */
 
@@ -27,6 +27,7 @@ import type { Conversion } from "../values/json-form.ts";
 import { hasFields, isPlain } from "../values/parts.ts";
 import { schemasAt } from "../values/schema-parts.ts";
 import { isSchema } from "../values/schema.ts";
+import { folderOf, type Folding } from "../wire/foldings.ts";
 import { BadQuery, keyField, parseQuery } from "../wire/query.ts";
 import type {
   JsonObject,
@@ -152,9 +153,16 @@ export class StoreQueries<Item> {
     const forms = new Map<string, Promise<FieldForm>>();
     const formOf = (field: string): Promise<FieldForm> =>
       forms.get(field) ?? (forms.set(field, this.#formOf(field, read)).get(field) as never);
-    const where = await wireFilter(filters, this.#formSource(formOf, read));
+    const foldings = new Map<string, Folding[]>();
+    const source = this.#formSource(formOf, foldings, read);
     const sorted = [...orderBy, ...(totals.by === undefined ? [] : [{ field: totals.by }])];
     const summed = totals.sum === undefined ? [] : [totals.sum];
+    for (const field of new Set([...tests.map(comparedField), ...sorted.map((it) => it.field)])) {
+      const [asked] = tests.find((test) => comparedField(test) === field)?.values ?? [];
+      const found = (await formOf(field)).foldings(asked);
+      if (found.length > 0) foldings.set(field, found);
+    }
+    const where = await wireFilter(filters, source);
     for (const order of sorted) {
       const form = await formOf(order.field);
       if ("mode" in order && order.mode !== undefined) form.checkPlain();
@@ -164,7 +172,13 @@ export class StoreQueries<Item> {
     const defaults = this.defaults.of(
       new Set([...[...tests, ...sorted].map(({ field }) => field), ...summed]),
     );
-    return checked({ ...paging, where, ...defaults, ...(await storedTypesOf(forms, tests)) });
+    return checked({
+      ...paging,
+      where,
+      ...defaults,
+      ...(await storedTypesOf(forms, tests)),
+      ...(foldings.size > 0 && { foldings: Object.fromEntries(foldings) }),
+    });
   }
 
   async ask(query: WireQuery, read: RecencyOptions): Promise<QueryResponse<JsonEntry>> {
@@ -185,15 +199,22 @@ export class StoreQueries<Item> {
     return this.#store.itemOf(entryOfJson(row)) as Item & object;
   }
 
-  #formSource(formOf: FormSource["formOf"], read: RecencyOptions): FormSource {
+  #formSource(
+    formOf: FormSource["formOf"],
+    foldings: ReadonlyMap<string, readonly Folding[]>,
+    read: RecencyOptions,
+  ): FormSource {
     return {
       formOf,
       spellingsOf: async (field, value) => {
         const form = await formOf(field);
         // The other fields of one sample may reject the value.
         const needsSample = this.#forms.has(field) && this.#schemasOf(field) === null;
-        if (!needsSample) return form.spellingsOf(value);
-        return form.spellingsOf(value, await this.#probesOf(field, value, read));
+        const probes = needsSample ? await this.#probesOf(field, value, read) : undefined;
+        const fold = folderOf(foldings.get(field) ?? []);
+        const spellings = form.spellingsOf(value, probes);
+        const folded = spellings.map((it) => (typeof it === "string" ? fold(it) : it));
+        return [...new Set([...spellings, ...folded])];
       },
     };
   }

@@ -10,6 +10,7 @@
  * A `key` in this file lacks the prefix of the query.
  */
 
+import { folderOf, foldingNames, type Folding } from "./foldings.ts";
 import { compareAsNodes } from "./key-order.ts";
 
 export type Scalar = null | boolean | number | string;
@@ -51,6 +52,8 @@ export interface Defaults {
   readonly unknownDefaults?: readonly string[] | undefined;
   /** For the fields in which a read converts other types. The query fails if its result depends on a value or an element of another type. */
   readonly storedTypes?: Readonly<Record<string, readonly StoredType[]>> | undefined;
+  /** For the fields in which a read changes the spelling of a text. The query sees the changed text. */
+  readonly foldings?: Readonly<Record<string, readonly Folding[]>> | undefined;
 }
 
 /** An `instant` is a text as `toISOString` returns it. */
@@ -169,10 +172,32 @@ class Unknown {
 
 const instantForm = /^(\d{4}|[+-]\d{6})-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
 
+export const storedTypesOf = (field: string, { storedTypes = {} }: Defaults) =>
+  Object.hasOwn(storedTypes, field) ? storedTypes[field] : undefined;
+
+/** A lone text counts as an element, so `tags` and `tags[]` share their foldings. */
+export function foldingsOf(field: string, { foldings = {} }: Defaults) {
+  const bare = field.replace(/\[\]$/, "");
+  const name = [bare, `${bare}[]`].find((each) => Object.hasOwn(foldings, each));
+  return name === undefined ? undefined : foldings[name];
+}
+
+/** Turns the stored part of a field into the part that a read shows. Undefined if they are equal. */
+function partConverter(field: string, given: Defaults) {
+  const [guard, foldings] = [typeGuard(field, given), foldingsOf(field, given)];
+  if (foldings === undefined) return guard;
+  const fold = folderOf(foldings);
+  const folded = (part: unknown): unknown => (typeof part === "string" ? fold(part) : part);
+  return (stored: unknown): unknown => {
+    const part = guard === undefined ? stored : guard(stored);
+    return Array.isArray(part) ? part.map(folded) : folded(part);
+  };
+}
+
 /** Replaces a stored scalar of another type with `Unknown`. The types of `tags[]` apply to the elements of `tags`. */
-function typeGuard(field: string, storedTypes: Defaults["storedTypes"] = {}) {
+function typeGuard(field: string, given: Defaults) {
   const [ofValue, ofElement] = [field, `${field}[]`].map((name) => {
-    const types = Object.hasOwn(storedTypes, name) ? storedTypes[name] : undefined;
+    const types = storedTypesOf(name, given);
     if (types === undefined) return undefined;
     const [unknown, takesInstant] = [new Unknown(name, "storedTypes"), types.includes("instant")];
     return (part: unknown): unknown => {
@@ -202,7 +227,7 @@ function namesOf(field: string): string[] {
 
 /** A field such as `orders[].sku` gives an array. */
 function partReader(field: string, given: Defaults): Reader {
-  const { defaults = {}, unknownDefaults = [], storedTypes } = given;
+  const { defaults = {}, unknownDefaults = [] } = given;
   if (field === keyField) return (_, key) => key;
   const names = namesOf(field);
   return names.reduceRight<(part: unknown) => unknown>(
@@ -213,7 +238,7 @@ function partReader(field: string, given: Defaults): Reader {
       const unknown = unknownDefaults.includes(path) ? new Unknown(path) : null;
       const next =
         name === written ? inner : (part: unknown) => [part].flat().map((each) => inner(each));
-      const stored = (at === names.length - 1 && typeGuard(field, storedTypes)) || next;
+      const stored = (at === names.length - 1 && partConverter(field, given)) || next;
       return (part) => {
         if (!isJsonObject(part)) return null;
         return Object.hasOwn(part, name) ? stored(part[name]) : (unknown ?? next(known));
@@ -506,10 +531,19 @@ const integerUpTo = (max: number) =>
 /** The fields of 64 tests and their parents fit. */
 const defaultsMax = 512;
 
-const isTypeList = (types: unknown): boolean =>
-  Array.isArray(types) &&
-  types.length <= storedTypeNames.length &&
-  types.every((type) => storedTypeNames.includes(type as StoredType));
+const namesByField = (names: readonly unknown[]) =>
+  [
+    `an object with at most ${defaultsMax} fields, each with some of ${names.join(", ")}`,
+    (value: unknown) =>
+      isJsonObject(value) &&
+      Object.keys(value).length <= defaultsMax &&
+      Object.values(value).every(
+        (list) =>
+          Array.isArray(list) &&
+          list.length <= names.length &&
+          list.every((name) => names.includes(name)),
+      ),
+  ] as const;
 
 const fieldNames = [
   `an array of at most ${defaultsMax} fields`,
@@ -536,13 +570,8 @@ const queryChecks: Checks = {
     (value) => isJsonObject(value) && Object.keys(value).length <= defaultsMax,
   ],
   unknownDefaults: fieldNames,
-  storedTypes: [
-    `an object with at most ${defaultsMax} fields, each with some of ${storedTypeNames.join(", ")}`,
-    (value) =>
-      isJsonObject(value) &&
-      Object.keys(value).length <= defaultsMax &&
-      Object.values(value).every(isTypeList),
-  ],
+  storedTypes: namesByField(storedTypeNames),
+  foldings: namesByField(foldingNames),
   limit: integerUpTo(queryLimits.rows),
   cursor: ["a text", isText],
   totals: ["an object", isJsonObject],

@@ -10,6 +10,7 @@ import {
   UnknownDefault,
   type JsonObject,
 } from "../../client/wire/query.ts";
+import { foldingNames } from "../../client/wire/foldings.ts";
 import type { Tape } from "./tape.ts";
 
 const fields = ["a", "b", "a.b", "a[].b", "KEY", "__proto__", "constructor", "", "a[0]", "a[]"];
@@ -20,6 +21,7 @@ const parts = [
   "defaults",
   "unknownDefaults",
   "storedTypes",
+  "foldings",
   "limit",
   "totals",
   "cursor",
@@ -56,6 +58,7 @@ export function checkQuery(tape: Tape): void {
     orderBy: listOn(tape, order),
     defaults: rowOn(),
     ...(tape.once(4) && { storedTypes: { [tape.pick(fields)]: [tape.pick(storedTypeNames)] } }),
+    ...(tape.once(4) && { foldings: { [tape.pick(fields)]: [tape.pick(foldingNames)] } }),
     unknownDefaults: tape.once(4) ? [tape.pick(fields)] : [],
     ...(tape.once(4) && objectOn(tape, parts, () => jsonOn(tape, parts))),
   };

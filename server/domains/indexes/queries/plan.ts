@@ -6,7 +6,8 @@
  * passed the end of the page in those terms.
  *
  * An index has null for a missing field, but the query sees a default there. So the entries with null get runs of their own.
- * It also has null for an array or an object, which the filter tells from null.
+ * It also has null for an array or an object, which the filter tells from null. Older values can lie outside of the runs, so the plan
+ * names the fields that the scan must search for them (`strays.ts`).
  */
 
 import { Buffer } from "node:buffer";
@@ -37,6 +38,7 @@ import {
   type RequiredTests,
   type Tests,
 } from "./required-tests.ts";
+import { keepsSpelling, mayStray, type Narrowing } from "./strays.ts";
 
 export interface PrefixQuery extends EvaluatedQuery {
   readonly prefix: string;
@@ -59,6 +61,8 @@ export interface Run extends FieldSelection {
 export interface Plan {
   readonly index: FieldIndex | null;
   readonly runs: readonly Run[];
+  /** The places at which the runs may leave out strays. */
+  readonly searched: readonly Narrowing[];
   /** The fields that narrow the scan. */
   readonly narrowing: readonly string[];
   /** Each run has at most one row. */
@@ -132,6 +136,8 @@ function runOf(
     const term = terms[depth];
     if (term?.field !== field || term.mode !== undefined || term.sort !== direction) break;
     if (!(skipsNull === true && depth === leads.length) && !sortsNullAsStored(term, query)) break;
+    // A search finds only the strays in the first sorted field.
+    if (depth > leads.length && mayStray(field, query)) break;
     depth++;
     isSorted = field === keyField;
     // A strict index sorts long texts that begin alike by their hash.
@@ -155,12 +161,17 @@ function runsOf(index: FieldIndex, fixed: Fixed, query: WireQuery, tests?: Tests
     (value === null && bounds === null) || passes(value, tests);
   const wanted = shown === "unknown" ? [undefined] : shown.filter(mayPass);
   const ofNull = wanted.map(nullRun);
-  const canShare = ofNull.every(({ leads }) => leads.length > whole.leads.length);
+  // A stray must belong to one search.
+  const canShare =
+    ofNull.every(({ leads }) => leads.length > whole.leads.length) &&
+    !mayStray(index.fields[fixed.equals.length + 1] ?? keyField, query);
   return [
     { ...others, ...bounds, skipsNull: bounds === null },
     ...(ofNull.length <= 1 ? ofNull : canShare ? ofNull.map(shared) : [nullRun()]),
   ];
 }
+
+const unsorted = { leads: [], depth: 0, isSorted: false, reverse: false } as const;
 
 const shared = (run: Run): Run => ({ ...run, isShared: true });
 
@@ -186,10 +197,14 @@ function planOf(index: FieldIndex, query: WireQuery, required: RequiredTests): P
   if (!index.fields.every(isQueryField)) return null;
   const runsMax = runsMaxOf(query);
   let [all, fixedCount] = [[nothingFixed], 0];
+  const searched: Narrowing[] = [];
   for (const field of index.fields) {
     const variants = variantsOf(field, required, query);
     if (variants === null || all.length * variants.length > runsMax) break;
-    all = all.flatMap((fixed) => variants.map((each) => fixing(fixed, field, ...each)));
+    const shown = variants.filter(([stored]) => keepsSpelling(field, stored, query));
+    for (const { equals } of mayStray(field, query) ? all : [])
+      searched.push({ run: { ...unsorted, equals }, values: shown.map(([stored]) => stored) });
+    all = all.flatMap((fixed) => shown.map((each) => fixing(fixed, field, ...each)));
     fixedCount++;
   }
   const rest = index.fields.slice(fixedCount);
@@ -198,9 +213,15 @@ function planOf(index: FieldIndex, query: WireQuery, required: RequiredTests): P
   const tests = rest[0] === undefined ? undefined : required.get(rest[0]);
   const runs = all.flatMap((fixed) => runsOf(index, fixed, query, tests));
   if (query.conditions === true && runs.length > runsMax) return null;
+  for (const run of runs) {
+    const narrows = run.depth > run.leads.length || (run.start ?? run.end) !== undefined;
+    const next = index.fields[run.equals.length];
+    if (narrows && next !== undefined && mayStray(next, query)) searched.push({ run });
+  }
   return {
     index,
     runs,
+    searched,
     narrowing: index.fields.slice(0, fixedCount + Number(boundsOf(tests) !== null)),
     isUnique:
       index.unique === true && rest.length === 0 && !all.some((each) => each.equals.includes(null)),
@@ -217,7 +238,7 @@ export function planOfKeys(query: PrefixQuery, required = requiredIn(query.where
     const key = typeof rest === "string" && !rest.includes("\0") ? prefix + rest : undefined;
     return key !== undefined && Buffer.byteLength(key) < keyBytesMax - 1 ? key : undefined;
   };
-  const plan = { index: null, narrowing: [keyField], isCovering: false };
+  const plan = { index: null, searched: [], narrowing: [keyField], isCovering: false };
   const keys = valuesOf(tests)?.map(keyOf);
   if (keys?.every((key) => key !== undefined) && keys.length <= runsMaxOf(query)) {
     const runs = keys.map((key) => ({ ...run, start: key, end: afterKey(key) }));

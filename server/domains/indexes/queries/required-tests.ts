@@ -98,7 +98,7 @@ function objectsWithout(field: string): JsonObject[] {
 export const hasDefaults = ({ defaults = {}, unknownDefaults = [] }: Defaults): boolean =>
   Object.keys(defaults).length + unknownDefaults.length > 0;
 
-function unlessUnknown<T>(read: () => T): T | "unknown" {
+export function unlessUnknown<T>(read: () => T): T | "unknown" {
   try {
     return read();
   } catch (error) {

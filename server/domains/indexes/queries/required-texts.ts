@@ -3,7 +3,7 @@
  * text, so a match contains its bytes between quotes. The filter still decides about each row that passes.
  */
 
-import { keyField, type WireQuery } from "../../../../client/wire/query.ts";
+import { foldingsOf, keyField, type WireQuery } from "../../../../client/wire/query.ts";
 import { defaultMayHave, requiredIn } from "./required-tests.ts";
 
 const backslash = 0x5c;
@@ -21,6 +21,7 @@ export function requiredTextsOf(query: WireQuery, narrowing: readonly string[]):
     if (typeof text !== "string" || field === keyField || narrowing.includes(field)) continue;
     // A value of another type lacks the text, and must fail the query.
     if (Object.keys(query.storedTypes ?? {}).some((name) => name.startsWith(field))) continue;
+    if (foldingsOf(field, query) !== undefined) continue;
     if (texts.length < textsMax && !defaultMayHave(field, text, query))
       texts.push(encoder.encode(`"${text}"`).subarray(0, textBytesMax));
   }

@@ -11,6 +11,8 @@
  * So a scan needs no history, and writes never restart it. Totals read only the entries of an index if those have all fields of the
  * query. An entry lacks the revision of its key, so such a scan remembers the changed keys for step 2.
  *
+ * The searches for older values follow the runs (`strays.ts`). They are runs that skip entries, so these steps hold for them too.
+ *
  * The first slices are ordinary work. Later ones take turns with those of all other scans (`server/budget/scan-budget.ts`).
  */
 
@@ -32,7 +34,7 @@ import { assert } from "../../../base/assert.ts";
 import type { ScanShare } from "../../../budget/scan-budget.ts";
 import type { Index } from "../../../raft/entry.ts";
 import { isOverdue } from "../../../state/commands/dates.ts";
-import { compareKeys, type KeyRange } from "../../../state/commands/key-range.ts";
+import { afterKey, compareKeys, type KeyRange } from "../../../state/commands/key-range.ts";
 import type { Row, RowRevisions } from "../../../state/commands/row.ts";
 import { rangeBehind } from "../../../state/keys/listing.ts";
 import type { KeyFollower, RowChanged } from "../../../state/port/changes.ts";
@@ -54,6 +56,7 @@ import { QueueData } from "./queue-data.ts";
 import { mayHaveTexts, requiredTextsOf } from "./required-texts.ts";
 import { Page, resultBytesMax, tooLarge, Totals } from "./results.ts";
 import { compareStart, conditionOf, emptyRange, nullsOf, rangeToScan } from "./run-range.ts";
+import { keepsSpelling, nextValueOf, searchesOf, type Search } from "./strays.ts";
 
 export type ScanAccess = Pick<ReplicaAccess, "responses" | "read" | "follow">;
 
@@ -89,6 +92,10 @@ const [sliceRows, sliceEntries, sliceBytes, sliceGoneMax] = [256, 1_024, 256 << 
 const [rowsPerSlice, bytesPerRow] = [8, 512];
 /** The work of a scan, in rows, up to which it does not wait for other scans. */
 const shortRows = 512;
+/** A search reads single entries for this many seeks. If it needs more, its entries are close together. */
+const shortSeeks = 32;
+/** A transaction has at most 128 conditions. */
+const conditionsMax = 120;
 /** The processor time for a row is below this. */
 const rowMsMax = 0.02;
 /** The memory of a held row beside its key and value. */
@@ -116,8 +123,13 @@ interface RunState {
   readonly nulls: string | null;
   /** The part that the scan has not passed. */
   left: KeyRange;
+  /** The part that the run has read or will read. It is empty for a search. */
+  covered: KeyRange;
   /** The rows that the run has taken. */
   count: number;
+  readonly search?: Search;
+  /** The run whose strays the search looks for. */
+  readonly beside?: RunState | undefined;
 }
 
 /** A row with a doubt fails the query only if it stays on the page. */
@@ -130,6 +142,12 @@ const isEmpty = ({ start, end }: KeyRange): boolean => compareKeys(start, end) >
 
 const contains = ({ start, end }: KeyRange, key: string): boolean =>
   compareKeys(key, start) >= 0 && compareKeys(key, end) < 0;
+
+/** Null if the run takes the entry. Otherwise the start of the part that its search has left. */
+function skipOf({ search, beside }: RunState, entry: string, row: Row): string | null {
+  if (beside !== undefined && contains(beside.covered, entry)) return beside.covered.end;
+  return search?.skip(entry, row) ?? null;
+}
 
 /** A listed row may have the key of its entry. */
 const keyOf = ({ key }: Row): string => (isHidden(key) ? keyOfEntry(key) : key);
@@ -172,6 +190,9 @@ class Scan implements KeyFollower {
   readonly #runs: RunState[];
   readonly #queueData: QueueData;
   readonly #conditions: object[] = [];
+  /** The keys that the searches have taken. An array can have several strays. */
+  readonly #strays = new Set<string>();
+  #strayBytes = 0;
   /** The instant of the result. `run` sets it before any change arrives. */
   #start!: Following;
   #lastRevision = 0;
@@ -198,18 +219,32 @@ class Scan implements KeyFollower {
     this.#totals = query.totals === undefined ? null : new Totals(query);
     this.#queueData = new QueueData(access);
     const seek = { query, plan, order, after: options.after };
-    this.#runs = plan.runs.map((run) => ({
-      run,
-      nulls: nullsOf(plan, run),
-      left: rangeToScan(run, seek),
-      count: 0,
-    }));
+    const runs = plan.runs.map((run): RunState => {
+      const left = rangeToScan(run, seek);
+      return { run, nulls: nullsOf(plan, run), left, covered: left, count: 0 };
+    });
+    this.#runs = [...runs, ...this.#searchesBeside(runs)];
     if (options.partFrom !== undefined) {
       const from = this.#positionPrefix + options.partFrom;
       this.#runs.sort((a, b) => compareKeys(a.left.start, b.left.start));
       for (const state of this.#runs)
         if (compareKeys(from, state.left.start) > 0) state.left = { ...state.left, start: from };
     }
+  }
+
+  #searchesBeside(runs: readonly RunState[]): RunState[] {
+    const { index, searched } = this.#plan;
+    if (index === null) return [];
+    return searched.flatMap((narrowing) => {
+      const beside = runs.find((state) => state.run === narrowing.run);
+      const run = { ...narrowing.run, depth: narrowing.run.leads.length, reverse: false };
+      const state = { run, beside, nulls: null, covered: emptyRange, count: 0 };
+      return searchesOf(index, this.#query, narrowing).map((search) => ({
+        ...state,
+        search,
+        left: search.range,
+      }));
+    });
   }
 
   get #positionPrefix(): string {
@@ -302,10 +337,12 @@ class Scan implements KeyFollower {
       state.left = emptyRange;
       return null;
     }
+    state.search?.narrow?.({ order: this.#order, after: this.#options.after, bound });
     let last: string | undefined;
     // One more row tells whether a further page exists.
     let rowsMax = run.depth > run.leads.length ? limit + Number(conditions !== true) : sliceRows;
-    for (; !isEmpty(state.left); rowsMax *= 4) {
+    for (let slices = 0; !isEmpty(state.left); slices++, rowsMax *= 4) {
+      if (state.search !== undefined && slices < shortSeeks) rowsMax = 1 + state.count;
       const isLong = this.#work > shortRows;
       // A client that has closed its direction of the connection still gets a short result.
       const stop = isLong ? await share.nextSlice() : null;
@@ -315,13 +352,14 @@ class Scan implements KeyFollower {
       if (spend) spend((this.#work - workBefore) * rowMsMax);
       if (!slice.ok) return slice;
       ({ last } = slice);
-      const heldBytes = this.#page.bytes + (this.#totals?.bytes ?? 0) + this.#changeBytes;
+      const heldBytes =
+        this.#page.bytes + (this.#totals?.bytes ?? 0) + this.#changeBytes + this.#strayBytes;
       const failure = this.#failure ?? this.#totals?.failure ?? share.hold(heldBytes);
       if (failure !== null) return failure;
       if (this.scanned > this.#options.scanMax && !this.#endsEarly(state, slice.passed))
         return overScanMax;
     }
-    if (conditions === true) {
+    if (conditions === true && state.search === undefined) {
       const seen = { revision: this.#start.revision, count: state.count, last };
       this.#conditions.push(conditionOf(prefix, this.#plan, run, seen));
     }
@@ -346,7 +384,7 @@ class Scan implements KeyFollower {
   ): Promise<Result<{ readonly last?: string; readonly passed: string | null }>> {
     const { index } = this.#plan;
     const { reverse } = state.run;
-    const indexOnly = this.#changedKeys !== null;
+    const indexOnly = this.#changedKeys !== null && state.search === undefined;
     const found = await this.#access.read(
       {
         type: "list",
@@ -403,15 +441,29 @@ class Scan implements KeyFollower {
         this.#work += 1 + listed.value.byteLength / bytesPerRow;
         const isNewer =
           listed.revision > this.#start.revision && this.#options.partFrom === undefined;
-        if (isNewer || taken?.has(key) === true) continue;
+        if (this.#skips(state, listed) || isNewer || taken?.has(key) === true) continue;
         if (!this.#take(state, listed.key, key, listed)) continue;
+        const end = reverse ? { start: listed.key } : { end: afterKey(listed.key) };
+        state.covered = { ...state.covered, ...end };
         state.left = emptyRange;
         return { ok: true, last: key, passed };
       }
     }
     const isDone = !more || (rest === null && passed === null);
-    state.left = isDone ? emptyRange : (rest ?? rangeBehind(state.left, passed as string, reverse));
+    const left = isDone ? emptyRange : (rest ?? rangeBehind(state.left, passed as string, reverse));
+    // A search may have skipped beyond the slice.
+    if (isDone || compareKeys(left.start, state.left.start) >= 0) state.left = left;
     return { ok: true, passed };
+  }
+
+  /** Whether a search passes over the listed entry. It then continues at the next place where a stray can be. */
+  #skips(state: RunState, listed: Row): boolean {
+    if (state.search === undefined) return false;
+    if (!contains(state.left, listed.key)) return true;
+    const start = skipOf(state, listed.key, listed);
+    if (start !== null && compareKeys(start, state.left.start) > 0)
+      state.left = { ...state.left, start };
+    return start !== null;
   }
 
   /** Whether only the value tells if the key belongs to a queue or to a nested store. */
@@ -430,32 +482,59 @@ class Scan implements KeyFollower {
       this.#changeBytes -= bytesOf(row) + rowOverheadBytes;
       this.#work += 2 + row.value.byteLength / bytesPerRow;
       if (index !== null && !covers(index, key)) continue;
-      const entries =
-        index === null
-          ? [key]
-          : entriesIn(fieldsOf(index, objectIn(row.value))).map((each) =>
-              entryKey(index.id, each, key),
-            );
-      for (const entry of entries)
+      for (const entry of this.#entriesOf(key, row))
         for (const state of this.#runs)
-          if (contains(state.left, entry)) this.#take(state, entry, key, row);
+          if (contains(state.left, entry) && skipOf(state, entry, row) === null)
+            this.#take(state, entry, key, row);
     }
     return new Set(rows.map(({ key }) => key));
+  }
+
+  #entriesOf(key: string, { value }: Row): string[] {
+    const { index } = this.#plan;
+    if (index === null) return [key];
+    return entriesIn(fieldsOf(index, objectIn(value))).map((each) => entryKey(index.id, each, key));
   }
 
   // ------------------------------------------------------------------ rows
 
   /** Returns true if no later row of the run can change the result. `row` may have the key of its entry. */
   #take(state: RunState, entry: string, key: string, row: Row): boolean {
+    if (state.search !== undefined && !this.#notesStray(state.run, key, row)) return false;
     state.count++;
     this.scanned++;
     if (state.nulls !== null && entry.startsWith(state.nulls)) return false;
     if (!this.#mayEnd(state.run) && !mayHaveTexts(row.value, this.#texts)) return false;
     const object = this.#isShown(key, row) ? objectIn(row.value) : null;
     if (object === null) return false;
-    if (this.#totals === null) return this.#place(state.run, object, key, row);
+    if (this.#totals === null)
+      return this.#place(state.run, object, key, row) && this.#isInOrder(state.run, entry);
     this.#count(object, key);
     return false;
+  }
+
+  /** False if the row comes to the result through another entry. In a transaction, each stray has its own condition. */
+  #notesStray({ equals }: Run, key: string, row: Row): boolean {
+    const entries = this.#entriesOf(key, row);
+    const isCovered = (entry: string) => this.#runs.some(({ covered }) => contains(covered, entry));
+    if (this.#strays.has(key) || (entries.length > 1 && entries.some(isCovered))) return false;
+    this.#strays.add(key);
+    this.#strayBytes += key.length + rowOverheadBytes;
+    if (this.#query.conditions !== true) return true;
+    const { revision } = this.#start;
+    this.#conditions.push({ prefix: key, unchanged: { revision, count: 1, last: key } });
+    const field = this.#plan.index?.fields[equals.length] as string;
+    if (this.#plan.runs.length + this.#strays.size > conditionsMax)
+      this.#fail(unknowable(key, new UnknownDefault(field, "storedTypes")));
+    return true;
+  }
+
+  /** An entry with an older spelling tells nothing about the entries after it. */
+  #isInOrder(run: Run, entry: string): boolean {
+    const { index } = this.#plan;
+    const field = index?.fields[run.equals.length];
+    if (index === null || field === undefined || this.#query.foldings === undefined) return true;
+    return keepsSpelling(field, nextValueOf(index, run, entry), this.#query);
   }
 
   /** If true, the place of any row can end the run, also of a row that does not match. */

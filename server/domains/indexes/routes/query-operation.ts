@@ -105,6 +105,10 @@ const queryBodyFields = {
     jsonObject,
     "By field, a list of `null`, `boolean`, `number`, `string` and `instant`. The query fails if it depends on a scalar of another type.",
   ),
+  foldings: optionalField(
+    jsonObject,
+    "By field, a list of `toLowerCase`, `toUpperCase`, `trimStart`, `trimEnd`, `NFC`, `NFD`, `NFKC` and `NFKD`. The query sees the stored texts with these changes.",
+  ),
   scanMax: optionalField(
     natural,
     `Maximum keys that a shard reads. Default: ${queryLimits.scanned}.`,

@@ -29,10 +29,23 @@ const scalars: Scalar[] = [
   "a\u0001",
   "ab",
   "B",
+  " A",
+  "aB ",
   "😀",
   "\uffff",
 ];
 const fields = ["a", "b", "c.d"];
+const foldingSets = [
+  ["toLowerCase"],
+  ["toLowerCase", "trimStart", "trimEnd"],
+  ["toUpperCase", "trimEnd"],
+  ["NFKC", "toLowerCase"],
+] as const;
+/** An index cannot tell a stored null from a missing field. */
+const typeSets = [
+  ["null", "boolean", "number"],
+  ["null", "number", "string"],
+] as const;
 
 /** At most 8 may have one prefix. */
 export const indexSets: readonly (readonly { fields: string[]; unique?: true; flat?: true }[])[] = [
@@ -127,6 +140,11 @@ export class RandomQueries {
     return Object.fromEntries(Object.entries(all).filter(() => this.#once(2)));
   }
 
+  #byField<T>(sets: readonly T[]): Record<string, T> {
+    const names = [...fields, "id", "tags[]", "items[].sku"].filter(() => this.#once(2));
+    return Object.fromEntries(names.map((name) => [name, this.pick(sets)]));
+  }
+
   query(): WireQuery {
     const filter = {
       where: this.#once(3)
@@ -135,6 +153,8 @@ export class RandomQueries {
       ...(this.#once(5) && { flat: true }),
       ...(this.#once(2) && { defaults: this.defaults() }),
       ...(this.#once(10) && { unknownDefaults: [this.pick([...fields, "c", "tags"])] }),
+      ...(this.#once(2) && { foldings: this.#byField(foldingSets) }),
+      ...(this.#once(8) && { storedTypes: this.#byField(typeSets) }),
     };
     if (this.#once(4)) {
       const totals = {

@@ -1,12 +1,13 @@
 /**
  * Random queries through the typed client, compared with SQLite. Old code has written some values without the fields that have
- * defaults, and SQLite fills in the defaults of its columns.
+ * defaults, and SQLite fills in the defaults of its columns. Old code has also written other spellings, and SQLite has them as they
+ * are read.
  */
 
 import { DatabaseSync, type SQLInputValue } from "node:sqlite";
 import * as assert from "uvu/assert";
 import { z } from "zod";
-import { op, skip, type Client, type TypedStore } from "../../../../../client/client.ts";
+import { json, op, skip, type Client, type TypedStore } from "../../../../../client/client.ts";
 import { compareScalars } from "../../../../../client/wire/query.ts";
 import { simulate } from "../../../../../lab/simulate.ts";
 import { Random } from "../../../../raft/random.ts";
@@ -15,6 +16,7 @@ const Task = z.object({
   org: z.string().toLowerCase(),
   status: z.enum(["todo", "doing", "done"]).default("todo"),
   assignee: z.string().nullish(),
+  team: z.string().trim().toLowerCase().default("red"),
   points: z.number().nullable().default(3),
   title: z.string(),
   archived: z.boolean().default(false),
@@ -25,7 +27,7 @@ const Task = z.object({
 });
 type Tasks = TypedStore<z.output<typeof Task>>;
 
-const table = `CREATE TABLE task (KEY TEXT PRIMARY KEY, org TEXT, status TEXT DEFAULT 'todo', assignee TEXT, points REAL DEFAULT 3,
+const table = `CREATE TABLE task (KEY TEXT PRIMARY KEY, org TEXT, status TEXT DEFAULT 'todo', assignee TEXT, team TEXT DEFAULT 'red', points REAL DEFAULT 3,
   title TEXT, archived INTEGER DEFAULT 0, due TEXT, labels TEXT DEFAULT '[]', owner TEXT, "view.theme" TEXT DEFAULT 'light')`;
 
 type Value = string | number | boolean | Date;
@@ -35,6 +37,7 @@ const values = {
   org: ["a", "b"],
   status: ["todo", "doing", "done"],
   assignee: ["ada", "Ada", "bob", "eve", ""],
+  team: ["blue", "red", "reds", "teal"],
   points: [-1, 0, 0.5, 3, 8, 10],
   title: ["Fix login", "fix Logout", "add %", "Zebra", "apple", "a_b", "日本", "😀", "\uFFFD"],
   archived: [false, true],
@@ -54,6 +57,9 @@ const indexes = [
   ["owner"],
   ["org", "labels[]"],
 ] as const;
+
+/** At most 8 indexes cover a key, so this one replaces the last for a part of the rounds. */
+const indexOfSpellings = ["team", "points"] as const;
 
 const chance = (random: Random, oneIn: number): boolean => random.below(oneIn) === 0;
 const valueOf = (random: Random, field: Field): Value => random.pick<Value>(values[field]);
@@ -89,6 +95,9 @@ async function putTask({ kv, model, random }: Scene, key: string): Promise<void>
     .prepare(`REPLACE INTO task (KEY${columns.join("")}) VALUES (?${", ?".repeat(columns.length)})`)
     .run(key, ...Object.values(row).map(sqlValueOf));
   const { "view.theme": theme, ...task } = row;
+  const { team } = task;
+  if (typeof team === "string" && chance(random, 3))
+    task["team"] = random.pick([team.toUpperCase(), ` ${team}`, `${team.replace("e", "E")}\n`]);
   const view = theme === undefined && chance(random, 2) ? undefined : { theme };
   await kv.put(`task/${key}`, JSON.stringify({ ...task, view }));
 }
@@ -279,6 +288,11 @@ export function compareWithSqlite({ seed, shards, rounds, keys }: Comparison): P
       for (let round = 0; round < rounds; round++) {
         if (round === rounds / 2)
           await Promise.all(indexes.map((it) => tasks.index(it as unknown as ["org"]).create()));
+        if (round === Math.floor(rounds * 0.75)) {
+          await tasks.index(["org", "labels[]"]).drop();
+          // With the schema, `create` would reject the older spellings.
+          await kv.typed(json<z.output<typeof Task>>(), "task/").index(indexOfSpellings).create();
+        }
         await putTask(scene, `${random.below(keys + 20)}`);
         indexed += Number(await comparePages(scene));
         await compareTotals(scene);
