@@ -39,7 +39,7 @@ import { HttpWords } from "./http-words.ts";
 import { OwnCluster, profiledLoad } from "./own.ts";
 import { isInstalled, versionOf } from "./peers.ts";
 import { cpuUs, startMainThreadUs } from "./processor-time.ts";
-import { printColumns } from "./program/columns.ts";
+import { exitOnSignals } from "./program/processes.ts";
 import { keyPrefix, type BenchOperation, type StoreSubject, type Subject } from "./subject.ts";
 import { figureOf, comparisonTable, type CellResult, type Round } from "./table.ts";
 
@@ -302,7 +302,7 @@ const etcd = flags.etcd ?? (beside === undefined && isInstalled("etcd") ? "etcd"
 const others = [etcd, beside].filter((executable) => executable !== undefined);
 const otherVersion = others.length === 0 ? null : others.map(versionOf).join(" and ");
 const scratch = scratchDirectory();
-for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(1));
+exitOnSignals();
 
 const words = new HttpWords(scratch);
 const deployment = flags.deployed ? new Deployment(Number(flags.results)) : undefined;
@@ -345,9 +345,8 @@ printTables(`Steady, after ${loadSeconds} s of further puts`, steadyResults);
 // The timer of the body files would delay arrivals.
 bodies.end();
 if (arrivals !== null) await fillFor(subjects, loadCell);
-const arrivalsTable = (await arrivals?.measure(subjects)) ?? [];
 console.log();
-printColumns(arrivalsTable);
+const arrivalsTable = (await arrivals?.measure(subjects)) ?? [];
 const peaksMb = Object.fromEntries(subjects.map((subject) => [subject.name, peaksMbOf(subject)]));
 for (const [name, peaks] of Object.entries(peaksMb))
   console.log(`peak MB of the nodes of ${name}: ${peaks.join(", ")}`);

@@ -5,14 +5,14 @@ import { percentile } from "../disk-sync.ts";
 import type { Subject } from "../subject.ts";
 import type { Samples } from "./load.ts";
 
-/** The samples of each subject, for the same arrivals. */
+/** The samples of each subject, for one second of the same arrivals. */
 export type ArrivalRound = Partial<Record<Subject["name"], Samples>>;
 type Ratio = (rounds: readonly ArrivalRound[]) => number;
 
 const resampleCount = 200;
 const shown = (value: number): string => (Number.isNaN(value) ? "-" : value.toFixed(2));
 
-/** A bootstrap interval of 90 %. It draws whole rounds, because one stall delays many requests. */
+/** A bootstrap interval of 90 %. It draws whole seconds, because one stall delays many requests. */
 function intervalOf(ratio: Ratio, rounds: readonly ArrivalRound[]): string {
   if (Number.isNaN(ratio(rounds))) return "-";
   const random = new SeededRandom(1);
@@ -36,10 +36,11 @@ export function arrivalRows(title: string, all: readonly ArrivalRound[]): string
     const times = [ms("kv"), ms("other"), ms("etcd")].map(shown);
     const row = [title, `${kind} p${percent}`, String(pooled("kv").length), ...times];
     if (kind === "generator") return row;
-    return [...row, shown(ratio(all)), intervalOf(ratio, all), shown(ms("kv") / ms("etcd"))];
+    // Too few seconds decide the highest percentiles.
+    const interval = percent > 99 ? "-" : intervalOf(ratio, all);
+    return [...row, shown(ratio(all)), interval, shown(ms("kv") / ms("etcd"))];
   };
-  return (["put", "get", "generator"] as const).flatMap((kind) => [
-    rowOf(kind, 50),
-    rowOf(kind, 99),
-  ]);
+  return (["put", "get", "generator"] as const).flatMap((kind) =>
+    [50, 99, 99.9, 100].map((percent) => rowOf(kind, percent)),
+  );
 }

@@ -9,7 +9,6 @@ import { nowMs } from "./pacer.ts";
 
 /** Arrivals in this first part of a round are not counted, because the cluster was idle before. */
 const leadInMs = 100;
-const countedMs = 1_000;
 
 interface Arrival {
   /** From the start of the round. */
@@ -21,30 +20,42 @@ interface Arrival {
 /** Milliseconds from the planned start to the response. `generator`: to the time at which the generator was ready to send. */
 export type Samples = Record<BenchOperation | "generator", number[]>;
 
-export function planRound(random: SeededRandom, perSecond: number, readShare: number): Arrival[] {
+interface Pace {
+  readonly perSecond: number;
+  readonly readShare: number;
+  readonly seconds: number;
+}
+
+export function planRound(random: SeededRandom, pace: Pace): Arrival[] {
+  const { perSecond, readShare, seconds } = pace;
   const gapMs = (): number => (-1_000 * Math.log(1 - random.float())) / perSecond;
   const plan: Arrival[] = [];
-  for (let atMs = 0; atMs < leadInMs + countedMs; atMs += gapMs()) {
+  for (let atMs = 0; atMs < leadInMs + 1_000 * seconds; atMs += gapMs()) {
     const operation = random.float() < readShare ? "get" : "put";
     plan.push({ atMs, operation, key: keyOf(random.below(profiledLoad.keyCount)) });
   }
   return plan;
 }
 
-/** If all callers are busy, an arrival waits, and that time counts. A rejected request counts as infinitely slow. */
+/**
+ * Returns the samples of each second of the plan. If all callers are busy, an arrival waits, and that time counts.
+ * A rejected request counts as infinitely slow.
+ */
 export function offer(
   plan: readonly Arrival[],
   callers: readonly Caller[],
   pacer: Worker,
-): Promise<Samples> {
-  const samples: Samples = { put: [], get: [], generator: [] };
-  const { promise, resolve, reject } = Promise.withResolvers<Samples>();
+): Promise<Samples[]> {
+  const secondOf = (atMs: number): number => Math.floor((atMs - leadInMs) / 1_000);
+  const length = secondOf(plan.at(-1)?.atMs ?? 0) + 1;
+  const samples = Array.from({ length }, (): Samples => ({ put: [], get: [], generator: [] }));
+  const { promise, resolve, reject } = Promise.withResolvers<Samples[]>();
   const free = [...callers];
   const waiting: Arrival[] = [];
   let left = plan.length;
   const startMs = nowMs();
   const record = (kind: keyof Samples, { atMs }: Arrival, endMs: number): void => {
-    if (atMs >= leadInMs) samples[kind].push(endMs - startMs - atMs);
+    samples[secondOf(atMs)]?.[kind].push(endMs - startMs - atMs);
   };
   const sendWaiting = async (caller: Caller): Promise<void> => {
     for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
