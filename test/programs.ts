@@ -11,6 +11,7 @@
  * - `jobs`: `redis-server` or `--redis FILE`, and `--packages DIR` with the npm packages `bullmq` and `ioredis`
  * - `steps`: PostgreSQL, and `--packages DIR` with the npm package `@dbos-inc/dbos-sdk`
  * - `queries`, `transactions`: PostgreSQL, and `--packages DIR` with the npm package `pg`
+ * - `calls --peers`: `cc`, `ip`, Linux with root and `/dev/net/tun`, and the peers that its file names
  * - `streams`: `--packages DIR` with the npm package `@durable-streams/server`
  * - `keyspaces`: a C compiler, `cc`, and Linux with root, which limits the processor time of each node
  * - `capacity`: Linux with root
@@ -18,7 +19,7 @@
  * - `scale`: Linux. Its cold cases need the same as `disks`
  * - `shrinking`, `warm-up`, and the soak test `life`: everything that `disks` needs
  * - `deno`: `denokv`
- * - `manual`: everything that `etcd`, `program`, `jobs`, `steps` and `disks` need
+ * - `manual`: everything that `etcd`, `program`, `jobs`, `steps`, `calls` and `disks` need
  */
 
 import { spawnSync } from "node:child_process";
@@ -100,6 +101,10 @@ const bench: Record<string, Program> = {
       "bytes written to the database while a million keys expire, here or in another checkout",
     command: ["bun", "test/bench/expiry-writes.ts"],
   },
+  calls: {
+    summary: "1, 8 and 64 calls in flight over HTTPS, beside another build or replicated peers",
+    command: ["node", "test/bench/calls/compare.ts"],
+  },
   lone: {
     summary: "the time of a lone call beside another checkout; fails from --percent N more",
     command: ["node", "test/bench/lone-calls.ts"],
@@ -134,8 +139,9 @@ const bench: Record<string, Program> = {
     command: ["node", "test/bench/streams/compare.ts"],
   },
   interfaces: {
-    summary: "keys, jobs and streams through the library, HTTP, the prompt and the commands",
-    command: ["node", "test/bench/interfaces.ts"],
+    summary:
+      "each kind of call over HTTPS: the library and fetch on each runtime, and the commands",
+    command: ["node", "test/bench/interfaces/compare.ts"],
   },
   "job-costs": {
     summary: "a queue with many idle workers, delayed jobs or groups, and its memory",

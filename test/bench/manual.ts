@@ -3,9 +3,10 @@
  * otherwise idle machine.
  *
  *     mkdir /tmp/clients && npm install --prefix /tmp/clients ioredis etcd3 bullmq @dbos-inc/dbos-sdk @durable-streams/server@0.3.7
+ *     npm install --prefix /tmp/clients --ignore-scripts pg @restatedev/restate-server @restatedev/restate-sdk
  *     npm run bench -- manual --etcd /opt/etcd/etcd --packages /tmp/clients --postgres /usr/lib/postgresql/15/bin
  *
- * `--only http,jobs` selects sections. `--other CHECKOUT` adds the built `kv` and the client of another version to the jobs and the steps.
+ * `--redis FILE` names a Redis of at least 7.2. `--only http,jobs` selects sections. `--other CHECKOUT` adds the built `kv` and the client of another version to the jobs and the steps.
  * A benchmark that fails, or misses a goal of its own, does not end the run.
  */
 
@@ -19,6 +20,7 @@ const { values: flags } = parseArgs({
     etcd: { type: "string", default: "etcd" },
     packages: { type: "string", default: process.cwd() },
     postgres: { type: "string", default: "" },
+    redis: { type: "string", default: "redis-server" },
     other: { type: "string" },
     only: { type: "string" },
   },
@@ -50,6 +52,12 @@ const sections: Record<string, string[][]> = {
     [...words("bench jobs --warm-up 30 --concurrency 64 --sync-ms 2 --idle-rate 0"), ...packages],
   ],
   steps: [[...words("bench steps --rounds 3 --warm-up 20"), ...postgres, ...packages, ...other]],
+  peers: [
+    [
+      ...words("bench calls --peers PostgreSQL,BullMQ,DBOS,Restate --links loopback,network"),
+      ...["--redis", flags.redis, ...postgres, ...packages],
+    ],
+  ],
   transactions: [[...words("bench transactions"), ...postgres, ...packages]],
   queries: [[...words("bench queries"), ...postgres, ...packages]],
   streams: [[...words("bench streams"), ...packages]],

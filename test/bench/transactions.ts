@@ -15,8 +15,15 @@ import { startThreeNodes } from "./deployed/deployment.ts";
 import { printColumns } from "./program/columns.ts";
 import { startPostgres } from "./program/postgres.ts";
 import { directoryOfOthers } from "./program/processes.ts";
-import { load } from "./program/stores.ts";
 import { summarize } from "./table.ts";
+import {
+  below,
+  connectPostgres,
+  createAccounts,
+  transferOfKv,
+  transferOfPostgres,
+  type PgClient,
+} from "./transfers.ts";
 
 const { values: flags } = parseArgs({
   options: {
@@ -35,12 +42,6 @@ const accountCount = Number(flags.accounts);
 const inFlightMax = 64;
 
 type Call = (caller: number) => Promise<unknown>;
-
-const below = (end: number): number => Math.floor(Math.random() * end);
-function pairBelow(end: number): [number, number] {
-  const from = below(end);
-  return [from, (from + 1 + below(end - 1)) % end];
-}
 
 async function rateOf(call: Call, inFlight: number, seconds: number): Promise<number> {
   let done = 0;
@@ -85,15 +86,7 @@ async function callsOf(count: number) {
     );
   }
   return {
-    transfer(): Promise<void> {
-      const [from = "", to = ""] = pairBelow(count).map(String);
-      return kv.transact(async (tx) => {
-        const [payer, payee] = await Promise.all([tx.get(accounts, from), tx.get(accounts, to)]);
-        if (!payer || !payee || payer.cents < 5) throw new Error("too little");
-        tx.put(accounts, from, { cents: payer.cents - 5 });
-        tx.put(accounts, to, { cents: payee.cents + 5 });
-      });
-    },
+    transfer: () => transferOfKv(kv, accounts, count),
     "put without an index": () => accounts.put(`${below(count)}`, { cents: 1e6 }),
     "unique put": () => users.put(`${below(count)}`, { email: `${Math.random()}` }),
     "page of 20 tags": () => byTag.list({ equals: [`${below(50)}`], limit: 20 }).toArray(),
@@ -106,52 +99,22 @@ async function callsOf(count: number) {
 
 // ------------------------------------------------------------------ PostgreSQL
 
-interface PgClient {
-  connect(): Promise<void>;
-  query(
-    query: string | { name: string; text: string; values: unknown[] },
-  ): Promise<{ rows: { id: number; cents: number }[] }>;
-}
-
 const postgres = await startPostgres(flags.postgres, directoryOfOthers());
-const pg = load(flags.packages, "pg") as { Client: new (options: object) => PgClient };
-const where = { host: "127.0.0.1", port: postgres.port, user: "postgres" };
-const connections = Array.from({ length: inFlightMax }, () => new pg.Client(where));
-await Promise.all(connections.map((each) => each.connect()));
-await connections[0]?.query(`CREATE TABLE accounts (id int PRIMARY KEY, cents int);
-  INSERT INTO accounts SELECT id, 1000000 FROM generate_series(0, ${accountCount - 1}) id; ANALYZE`);
-
-/** Four prepared statements, one round trip each. */
-async function transferOfPostgres(caller: number): Promise<void> {
-  const [db, [from, to]] = [connections[caller] as PgClient, pairBelow(accountCount)];
-  for (;;) {
-    try {
-      await db.query("BEGIN ISOLATION LEVEL SERIALIZABLE");
-      const read = "SELECT id, cents FROM accounts WHERE id IN ($1, $2)";
-      const { rows } = await db.query({ name: "read", text: read, values: [from, to] });
-      const centsOf = (id: number): number => rows.find((row) => row.id === id)?.cents ?? 0;
-      if (centsOf(from) < 5) throw new Error("too little");
-      await db.query({
-        name: "write",
-        text: "UPDATE accounts SET cents = CASE id WHEN $1 THEN $3::int ELSE $4::int END WHERE id IN ($1, $2)",
-        values: [from, to, centsOf(from) - 5, centsOf(to) + 5],
-      });
-      return void (await db.query("COMMIT"));
-    } catch (error) {
-      // Class 40 has conflicts and deadlocks.
-      if ((error as { code?: string }).code?.startsWith("40") !== true) throw error;
-      await db.query("ROLLBACK");
-    }
-  }
-}
+const target = { ...postgres, packages: flags.packages };
+const connections = await Promise.all(
+  Array.from({ length: inFlightMax }, () => connectPostgres(target)),
+);
+await createAccounts(connections[0] as PgClient, accountCount);
+const postgresTransfer: Call = (caller) =>
+  transferOfPostgres(connections[caller] as PgClient, accountCount);
 
 // ------------------------------------------------------------------ the tables
 
 const whole = (value: number): string => Math.round(value).toLocaleString("en-US");
 const small = await callsOf(accountCount);
-const transfers = [() => small.transfer(), transferOfPostgres];
+const transfers = [() => small.transfer(), postgresTransfer];
 await rateOf(() => small.transfer(), inFlightMax, Number(flags["warm-up"]));
-await rateOf(transferOfPostgres, inFlightMax, 2);
+await rateOf(postgresTransfer, inFlightMax, 2);
 const rates = [["in flight", "kv, transfers/s", "PostgreSQL", "kv ÷ PostgreSQL"]];
 for (const inFlight of [1, inFlightMax]) {
   const [own = 0, other = 0] = await measure(transfers, inFlight);

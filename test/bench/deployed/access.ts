@@ -20,3 +20,8 @@ export const kvLogin = (access?: Access): { readonly token?: string } =>
 /** Options for `ioredis`. */
 export const redisLogin = (access?: Access): object =>
   access === undefined ? {} : { password: access.token, tls: {} };
+
+export function postgresUrl(port: number, access?: Access): string {
+  if (access === undefined) return `postgresql://postgres@127.0.0.1:${port}/postgres`;
+  return `postgresql://postgres:${access.token}@127.0.0.1:${port}/postgres?sslmode=verify-full`;
+}

@@ -55,7 +55,7 @@ async function storeResults({ client, origin, token }: Filling, count: number): 
   }
   kv.close();
   observed.close();
-  console.error(`stored ${count} results under keys such as ${sample}`);
+  if (count > 0) console.error(`stored ${count} results under keys such as ${sample}`);
 }
 
 /** Returns the token. */

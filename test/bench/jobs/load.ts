@@ -5,24 +5,13 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { kvLogin, originAt, redisLogin, type Access } from "../deployed/access.ts";
-import { loadLibrary } from "../deployed/library.ts";
+import { connectKv, type Target } from "../deployed/library.ts";
 import { startFootprint, type Footprint } from "../footprint.ts";
 import { cpuUs } from "../processor-time.ts";
-import { load } from "../program/stores.ts";
+import { bullQueue, kvQueue, type QueueOptions } from "./queues.ts";
 
-export interface JobLoad {
+export interface JobLoad extends Target, Pick<QueueOptions, "groups" | "keepsAll"> {
   readonly store: "kv" | "BullMQ";
-  readonly ports: readonly number[];
-  /** The directory whose `node_modules` has `bullmq`. */
-  readonly packages: string;
-  /** The jobs of kv take turns among this number of groups. */
-  readonly groups?: number | undefined;
-  /** The store keeps every job that is done. */
-  readonly keepsAll?: boolean;
-  /** The `client/client.ts` of another version. */
-  readonly client?: string | undefined;
-  readonly access?: Access | undefined;
   /** The number of loops that add, and the concurrency of the worker. */
   readonly concurrency: number;
   /** The time for which jobs are added. */
@@ -43,82 +32,15 @@ export interface JobFigures extends Footprint {
   readonly serversUs: number;
 }
 
-interface MeasuredQueue {
-  add(data: object): Promise<unknown>;
-  /** Starts a worker. The function that it returns stops it, and resolves when its jobs are finished. */
-  work(handler: (data: unknown) => void): () => Promise<void>;
-  /** The number of jobs that are not finished. */
-  count(): Promise<number>;
-}
-
-/** The parts of `bullmq` that are used here. */
-interface BullMq {
-  Queue: new (
-    name: string,
-    options: object,
-  ) => {
-    add(name: string, data: object): Promise<unknown>;
-    getJobCountByTypes(...types: string[]): Promise<number>;
-  };
-  Worker: new (
-    name: string,
-    handler: (job: { readonly data: unknown }) => Promise<void>,
-    options: object,
-  ) => { close(): Promise<void> };
-}
-
 const warmUpSeconds = 1;
 const data = { text: "x".repeat(100) };
 const given = JSON.parse(process.argv[2] ?? "") as JobLoad;
-const { concurrency, ports, access } = given;
+const { concurrency } = given;
 /** The kept jobs and their setting must not concern the other cases. */
-const name = given.keepsAll === true ? "kept" : "bench";
+const options = { ...given, name: given.keepsAll === true ? "kept" : "bench" };
 
-async function kvQueue(): Promise<MeasuredQueue> {
-  const { connect } = await loadLibrary(given.client);
-  const hosts = ports.map((port) => originAt(port, access));
-  const { groups } = given;
-  const jobs = connect(hosts, kvLogin(access)).jobs(name);
-  if (given.keepsAll === true) await jobs.records({ all: true, bytes: "100GB" });
-  let count = 0;
-  return {
-    add: (each) => jobs.add(JSON.stringify(each), groups ? { group: count++ % groups } : undefined),
-    work(handler) {
-      const stop = new AbortController();
-      const working = jobs.work((job) => handler(job.json()), { concurrency, signal: stop.signal });
-      return () => {
-        stop.abort();
-        return working;
-      };
-    },
-    count: () => jobs.count().then(({ due, later }) => due + later),
-  };
-}
-
-function bullQueue(): MeasuredQueue {
-  const { Queue, Worker } = load(given.packages, "bullmq") as BullMq;
-  const connection = { host: "127.0.0.1", port: ports[0], ...redisLogin(access) };
-  const removeOnComplete = given.keepsAll !== true;
-  const queue = new Queue(name, { connection, defaultJobOptions: { removeOnComplete } });
-  const counted = [
-    "waiting",
-    "active",
-    "delayed",
-    "failed",
-    ...(removeOnComplete ? ["completed"] : []),
-  ];
-  return {
-    add: (each) => queue.add("job", each),
-    work(handler) {
-      const options = { connection, concurrency };
-      const worker = new Worker(name, async (job) => handler(job.data), options);
-      return () => worker.close();
-    },
-    count: () => queue.getJobCountByTypes(...counted),
-  };
-}
-
-const queue = given.store === "kv" ? await kvQueue() : bullQueue();
+const queue =
+  given.store === "kv" ? await kvQueue(await connectKv(given), options) : bullQueue(given, options);
 let [added, done] = [0, 0];
 let onDone = (): void => {};
 let startsMs: number[] = [];
