@@ -109,8 +109,8 @@ export function openSocket(net: Net, origin: string, onOpen: () => void): NetSoc
 }
 
 /**
- * Whether requests to `https://` may use sockets. On Bun and Deno they gain nothing. Any other dispatcher than the default one
- * may have its own CAs, a client certificate or a proxy.
+ * Whether requests to `https://` may use sockets. On Bun they are slower than `fetch`. On Deno, `node:tls` and `fetch` can
+ * trust different certificates. A dispatcher other than the default one may have its own CAs, a client certificate or a proxy.
  */
 export const mayUseTls = (): boolean => isNode && connectorOfFetch() === "Agent";
 
