@@ -4,6 +4,7 @@
  */
 
 import type { Formed, PlannedMember } from "../server/replica/members/formation.ts";
+import { flushPhaseOf } from "../server/replica/loop/flush-times.ts";
 import type { RoleStatus } from "../server/replica/loop/leadership.ts";
 import { must } from "../server/base/assert.ts";
 import { Offer, type OfferOptions } from "../server/domains/standby/offer.ts";
@@ -70,6 +71,7 @@ export class DefaultKeeper extends ReplicaKeeper {
     const network = following.link ?? peers.transport;
     return {
       incarnation,
+      flushPhase: flushPhaseOf(config.nodeId, 0),
       tokens: this.store.tokenTable,
       catalog,
       leaderPlan: catalog.leaderPlanOf(0),

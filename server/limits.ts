@@ -171,6 +171,8 @@ const defaults = {
   historyDiskPercent: 10,
   /** Changes after which a file of the history is complete. Its index is in memory until then. */
   historySegmentChanges: 16_384,
+  /** Keys of the index of a complete file that are sorted or stored before other work gets a turn. If clients write a lot, a slice has more. */
+  historySealKeys: 512,
   /** Bytes of replaced rows that are copied into the history before other work gets a turn. */
   historyTurnBytes: 4 << 20,
 
@@ -296,17 +298,19 @@ export const defaultLimits: Limits = defaults;
 
 const goldenRatio = 0.618_034;
 
+/** A number from 0 to less than 1. Multiples of the golden ratio are far apart for any few successive ids (Knuth, TAOCP 3, §6.4). */
+export const scattered = (id: number): number => (id * goldenRatio) % 1;
+
 /**
  * The limits after which a node flushes to SQLite, a little different on each node.
  *
  * All nodes apply the same entries. With equal limits they would flush at the same time, and no majority
- * would have its disks free for new entries. Multiples of the golden ratio are far apart for any few
- * successive ids (Knuth, TAOCP 3, §6.4).
+ * would have its disks free for new entries. `server/replica/loop/flush-times.ts` keeps the flushes after `flushMs` apart.
  */
 export function flushLimitsOf(
   self: number,
 ): Pick<Limits, "flushBytes" | "flushChanges" | "flushPages"> {
-  const part = 1 - ((self * goldenRatio) % 1) / 5;
+  const part = 1 - scattered(self) / 5;
   const { flushBytes, flushChanges, flushPages } = defaultLimits;
   return {
     flushBytes: Math.floor(part * flushBytes),

@@ -218,6 +218,7 @@ export class CheckedReplica {
   end(): void {
     const seen = this.#observe();
     if (seen?.isLeader) inGroup(this.place.group, () => this.#watched.checks.committed(seen));
+    if (this.#history?.isSealing) this.#watched.coverage.add("ended during a seal of the history");
     this.replica = null;
     this.#host.replicas.delete(this.place.group);
   }

@@ -14,6 +14,7 @@ import {
   type CommonStoreOptions,
   type GroupWiring,
 } from "../running/replica-keeper.ts";
+import { flushPhaseOf } from "../../server/replica/loop/flush-times.ts";
 import type { NodeContext } from "../running/node-context.ts";
 
 export interface ShardKeeperOptions extends Omit<NodeContext, "hooks"> {
@@ -32,6 +33,7 @@ export class ShardKeeper extends ReplicaKeeper implements KeptReplica {
   readonly offer: Offer;
   protected readonly files: GroupDirectory;
   readonly #wiring: ReplicaWiring;
+  readonly #flushPhase: number;
 
   constructor(options: ShardKeeperOptions) {
     super({ ...options, hooks: null });
@@ -39,6 +41,7 @@ export class ShardKeeper extends ReplicaKeeper implements KeptReplica {
     const { group, incarnation, clusterId, members, network } = wiring;
     const identity = { nodeId: config.nodeId, incarnation, clusterId, members };
     this.#wiring = wiring;
+    this.#flushPhase = flushPhaseOf(config.nodeId, group);
     this.files = new GroupDirectory(place, {
       group,
       space,
@@ -69,6 +72,7 @@ export class ShardKeeper extends ReplicaKeeper implements KeptReplica {
       steer,
       leaderPlan,
       quotaBytes,
+      flushPhase: this.#flushPhase,
       tracedEntries: tracedShardEntries,
       configurationChanged: changed,
       leadershipChanged: (now) => {

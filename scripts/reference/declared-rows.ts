@@ -142,6 +142,7 @@ const internalLimits: readonly string[] = [
   "historyDiskPercent",
   "historyTurnBytes",
   "historySegmentChanges",
+  "historySealKeys",
   "logEntriesMax",
   "logTailBytesMin",
   "logBytesMax",

@@ -93,7 +93,8 @@ export class GenerationCopy implements IncomingGeneration {
     if (!isCut && this.#next.offset < size) return;
     if (!isCut && this.#rest.byteLength > 0)
       throw new HistoryDamaged(segment.file.path, "its last record is incomplete");
-    segment.seal({ ...point, wallMs });
+    segment.endAt({ ...point, wallMs });
+    segment.sealSome(Infinity);
     this.#rest = Buffer.alloc(0);
     this.#next = { segment: at + 1, offset: 0 };
   }

@@ -18,6 +18,9 @@
  * No write waits for a sync of the history. Each flush of the state machine first writes a waypoint to the history, and a
  * start continues from the waypoint of its state (`recovery.ts`).
  *
+ * A full segment is sealed in slices, while the next one gets the changes. A flush first completes that seal. So a start
+ * never needs a segment after an unsealed one.
+ *
  * Generations of other replicas can be put in front of the first one (`history-copies.ts`).
  *
  * `server/replica/history/history-exchange.ts` copies the history after a snapshot. `server/app/keyspaces/past-requests.ts`
@@ -57,6 +60,7 @@ export interface HistoryFilesOptions extends Pick<HistoryPlace, "disk" | "direct
     readonly historyBytesMax: number;
     readonly historyDiskPercent: number;
     readonly historySegmentChanges: number;
+    readonly historySealKeys: number;
     readonly historyTurnBytes: number;
   };
   /** Divides the maximum size among the replicas of the node. Default: there are no others. */
@@ -83,6 +87,17 @@ const replacedFactor = 6;
 /** Copying a row costs as much as this many bytes of its value. */
 const copyBytes = 2_048;
 
+/** A seal handles each key about three times. At this many keys for each new change, it ends when the next segment is about half full. */
+const sealKeysPerChange = 6;
+
+/** A segment that has ended, and is not sealed yet. */
+interface Sealing {
+  readonly segment: HistorySegment;
+  readonly generation: Generation | null;
+  /** The changes of the open segment at the last slice. */
+  laterChanges: number;
+}
+
 interface AppliedEntry {
   readonly revision: Index;
   readonly changes: readonly RowChanged[];
@@ -97,7 +112,7 @@ interface Generation {
   /** If an earlier process has applied its changes, it ends at this revision, with their period. Otherwise infinite. */
   readonly rebuiltThrough: number;
   readonly touched: TouchedKeys;
-  /** Bytes of its sealed segments. */
+  /** Bytes of its segments that have ended. */
   sealedBytes: number;
 }
 
@@ -109,10 +124,11 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
   readonly #place: HistoryPlace;
   readonly #times: ChangeTimes | null;
   #segments: HistorySegment[];
-  /** Bytes of the sealed segments. */
+  /** Bytes of all segments but the open one. */
   #sealedBytes: number;
-  /** The last segment, if it is not sealed. */
+  /** The last segment, if it has not ended. */
   #open: HistorySegment | null = null;
+  #sealing: Sealing | null = null;
   /** Null if the next record begins a new one. */
   #generation: Generation | null = null;
   /** While an entry is applied whose changes cannot be stored, this is the revision of that entry. */
@@ -320,6 +336,7 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
 
   flushing(): void {
     while (this.isBehind) this.catchUp();
+    this.sealSome(Infinity);
     this.#flushedIndex = this.appliedIndex;
     this.#touchedUnflushed.clear();
     // A segment that was sealed at this state has its waypoint already.
@@ -366,11 +383,44 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
   #seal(): void {
     const open = this.#open;
     if (open === null) return;
-    open.seal(this.#waypoint());
+    this.#continueSeal(Infinity);
+    open.endAt(this.#waypoint());
     this.#open = null;
     this.#end = this.appliedIndex;
-    this.#sealedBytes += open.file.bytes;
-    if (this.#generation !== null) this.#generation.sealedBytes += open.file.bytes;
+    this.#sealing = { segment: open, generation: this.#generation, laterChanges: 0 };
+    this.#countSealed(this.#sealing, open.file.bytes);
+    this.#continueSeal(this.#options.limits.historySealKeys);
+  }
+
+  get isSealing(): boolean {
+    return this.#sealing !== null;
+  }
+
+  sealSome(keysMin = this.#options.limits.historySealKeys): void {
+    const sealing = this.#sealing;
+    if (sealing === null) return;
+    const newChanges = (this.#open?.changeCount ?? 0) - sealing.laterChanges;
+    sealing.laterChanges += newChanges;
+    try {
+      this.#continueSeal(Math.max(keysMin, sealKeysPerChange * newChanges));
+    } catch (error) {
+      this.#writeFailed(error, this.appliedIndex);
+    }
+    if (this.bytes > this.#bytesMax) this.#trimAfterWrite(this.#lastChange);
+  }
+
+  #continueSeal(keysMax: number): void {
+    const sealing = this.#sealing;
+    if (sealing === null) return;
+    const { segment } = sealing;
+    const { bytes } = segment.file;
+    if (segment.sealSome(keysMax) === "done") this.#sealing = null;
+    this.#countSealed(sealing, segment.file.bytes - bytes);
+  }
+
+  #countSealed({ generation }: Sealing, bytes: number): void {
+    this.#sealedBytes += bytes;
+    if (generation !== null) generation.sealedBytes += bytes;
   }
 
   #endGeneration(): void {
@@ -527,6 +577,7 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
   /** If the disk needs the space, it is free when this returns. Otherwise the node does not wait for the disk. */
   #remove(segments: readonly HistorySegment[]): void {
     const { disk } = this.#options;
+    if (this.#sealing !== null && segments.includes(this.#sealing.segment)) this.#sealing = null;
     for (const { file } of segments) {
       file.close();
       if (!this.#isShortOfSpace) disk.removeLarge(file.path);
@@ -575,6 +626,7 @@ export class HistoryFiles implements HistoryStore, CopiedHistory {
   /** Call it after the last flush of the state machine. */
   close(): void {
     this.copies?.dropIncoming();
+    this.#sealing = null;
     for (const { file } of this.#segments) file.close();
   }
 }

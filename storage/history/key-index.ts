@@ -6,6 +6,7 @@
 
 import { firstWhere } from "../../server/state/commands/first-where.ts";
 import { compareKeys, type KeyRange } from "../../server/state/commands/key-range.ts";
+import { sortKeys, sortKeysInSteps } from "./key-sort.ts";
 import type { RecordFile } from "./record-file.ts";
 
 /**
@@ -39,7 +40,8 @@ const inlineNumbersMax = 16;
 /** An export scans once for each stream, while other clients write. Up to this many new keys are inserted faster than all are sorted. */
 const insertedKeysMax = 512;
 
-const surrogate = /[\ud800-\udfff]/;
+/** This many numbers of places take as long to store as one key. */
+const numbersPerKey = 16;
 
 export class GrowingIndex implements KeyIndex {
   /** Most keys change once in a segment. Such a key has the position of its two numbers in `#firstPlaces`, and no array. */
@@ -82,10 +84,11 @@ export class GrowingIndex implements KeyIndex {
     return places;
   }
 
-  /** Appends the blocks to `file`. */
-  store(file: RecordFile): IndexBlocks {
+  /** Appends the blocks to `file` in short steps, and yields the work of each step in keys. Add no change meanwhile. */
+  *store(file: RecordFile): Generator<number, IndexBlocks> {
     const blocks: [string, number][] = [];
-    const keys = this.#keys;
+    const keys =
+      this.#sorted === null ? yield* sortKeysInSteps(Array.from(this.#places.keys())) : this.#keys;
     for (let at = 0; at < keys.length;) {
       const first = keys[at] as string;
       const block: IndexedKey[] = [];
@@ -99,8 +102,10 @@ export class GrowingIndex implements KeyIndex {
           isInline ? places : [...places.slice(0, 2), file.appendJson("index", places)],
         ]);
         length += key.length;
+        if (!isInline) yield places.length / numbersPerKey;
       }
       blocks.push([first, file.appendJson("index", block)]);
+      yield block.length;
     }
     return blocks;
   }
@@ -111,9 +116,7 @@ export class GrowingIndex implements KeyIndex {
       for (const key of added) this.#sorted.splice(countBefore(this.#sorted, key, itself), 0, key);
       return this.#sorted;
     }
-    const keys = Array.from(this.#places.keys());
-    // The built-in order is several times faster, and differs only for surrogates.
-    this.#sorted = keys.some((key) => surrogate.test(key)) ? keys.sort(compareKeys) : keys.sort();
+    this.#sorted = sortKeys(Array.from(this.#places.keys()));
     return this.#sorted;
   }
 }

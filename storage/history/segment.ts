@@ -8,6 +8,8 @@
  *
  * A *waypoint* says that the records before it lead to a certain state of the state machine. The name of the file is
  * `GENERATION-AFTER.history`.
+ *
+ * A segment *ends* with its last waypoint, and is then sealed in slices. Until the last slice, reads use the index in memory.
  */
 
 import { assert } from "../../server/base/assert.ts";
@@ -67,8 +69,10 @@ export class HistorySegment implements SegmentName {
   readonly after: Index;
   readonly file: RecordFile;
   #index: GrowingIndex | StoredIndex = new GrowingIndex();
-  /** The last waypoint of a sealed segment. Null while the segment is written. */
+  /** The last waypoint. Null while changes are added. */
   #end: HistoryWaypoint | null = null;
+  /** The remaining steps of the seal. Null before the end, and after the seal. */
+  #sealing: Iterator<number, void> | null = null;
 
   /** A new segment, or with `bytes` an existing one that is not read yet. */
   constructor(place: HistoryPlace, name: SegmentName, bytes = 0) {
@@ -107,7 +111,8 @@ export class HistorySegment implements SegmentName {
         continue;
       try {
         segment.file.truncate(offset + historyHeadBytes + body.byteLength);
-        segment.#storeIndex(waypoint);
+        segment.#beginSeal(waypoint);
+        segment.sealSome(Infinity);
       } finally {
         segment.file.close();
       }
@@ -166,19 +171,35 @@ export class HistorySegment implements SegmentName {
     this.file.flush();
   }
 
-  seal(waypoint: HistoryWaypoint): void {
+  /** Adds the last waypoint. Call `sealSome` afterwards. */
+  endAt(waypoint: HistoryWaypoint): void {
     this.file.appendJson("waypoint", waypoint);
-    this.#storeIndex(waypoint);
-    this.file.close();
+    this.#beginSeal(waypoint);
   }
 
-  #storeIndex(waypoint: HistoryWaypoint): void {
-    const blocks = this.#growing.store(this.file);
+  #beginSeal(waypoint: HistoryWaypoint): void {
+    this.#end = waypoint;
+    this.#sealing = this.#storeIndex(waypoint);
+  }
+
+  /** Sorts or stores about `keysMax` keys of the index. */
+  sealSome(keysMax: number): "more" | "done" {
+    for (let keys = 0; this.#sealing !== null;) {
+      if (keys >= keysMax) return "more";
+      const step = this.#sealing.next();
+      if (step.done === true) this.#sealing = null;
+      else keys += step.value;
+    }
+    return "done";
+  }
+
+  *#storeIndex(waypoint: HistoryWaypoint): Generator<number, void> {
+    const blocks = yield* this.#growing.store(this.file);
     const offset = this.file.appendJson("end", { mark: waypoint, blocks } satisfies SegmentEnd);
     this.file.appendJson("end", padded(offset));
     this.file.flush();
+    this.file.close();
     this.#index = new StoredIndex(this.file, blocks);
-    this.#end = waypoint;
   }
 
   /** Frees the memory and the descriptor that reads have used. */

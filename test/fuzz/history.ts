@@ -34,7 +34,8 @@ export function checkStoredHistory(tape: Tape): void {
   const historySegmentChanges = tape.pick([2, 30, 1_000]);
   const historyTurnBytes = tape.pick([1e6, 1]);
   const limits = { historyBytesMax, historySegmentChanges, historyTurnBytes };
-  const scene = new HistoryScene(limits, tape.seed());
+  const historySealKeys = tape.pick([1, 1_000]);
+  const scene = new HistoryScene({ ...limits, historySealKeys }, tape.seed());
   const startMs = scene.wallMs;
   /** Damage stays unnoticed until a read finds it. */
   let mayBeDamaged = false;
@@ -57,6 +58,7 @@ export function checkStoredHistory(tape: Tape): void {
       }
     } else if (step < 33) mayBeDamaged = disturb(scene, tape) || mayBeDamaged;
     else if (step < 35) scene.history.catchUp();
+    else if (step < 36) scene.history.sealSome();
     else read(scene, tape, mayBeDamaged);
     assert.ok(scene.history.bytes <= historyBytesMax + 2_000);
   }

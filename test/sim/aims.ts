@@ -285,6 +285,22 @@ const aims = {
       historySegmentChanges: 3,
     },
   }),
+  /** A file of the history is sealed in many slices, while it is read and copied, and nodes crash. */
+  "history-seals": ({ limits }) => ({
+    ...newerVersion,
+    faults: ["kill", "crashInDiskOperation", "powerLoss", "fullDisk", "wipe"],
+    faultEveryMs: limits.electionTimeoutMs,
+    thinkMs: limits.electionTimeoutMs / 16,
+    copiesHistory: true,
+    watchers: 3,
+    callers: 1,
+    limits: {
+      watchChangesMax: 4,
+      historyBytesMax: limits.historyBytesMax || 50_000,
+      historySegmentChanges: 3,
+      historySealKeys: 1,
+    },
+  }),
   /** Indexes of values are built, swept and cleared, while nodes crash and need snapshots of thousands of rows. */
   indexes: ({ limits }) => ({
     ...newerVersion,

@@ -128,6 +128,7 @@ export const aimedStates: Readonly<Partial<Record<Aim, readonly string[]>>> = {
   ],
   "syncs-across-terms": ["conflicting entries were truncated"],
   "uncached-logs": ["ended by LogDamaged"],
+  "history-seals": ["ended during a seal of the history"],
   "short-leases": ["a place in a queue went with its lease"],
   cases: [
     "a case: holder",

@@ -1,13 +1,20 @@
 /**
  * Lets the history copy the old rows of a large deletion, a slice in each turn. The rows are fetched first. The next flush waits
  * for this work, so it has no pauses, and a slice is as long as the other work since the slice before.
+ *
+ * The history also seals its full files in slices, one in each turn.
  */
 
+import type { SliceBudget } from "../../budget/slice-budget.ts";
 import type { HistoryStore } from "../../state/history/port.ts";
 import type { Prefetcher } from "../../state/port/prefetch.ts";
 
 export interface HistoryBacklogOptions {
-  readonly history: Pick<HistoryStore, "catchUp" | "isBehind" | "owedKeys">;
+  readonly history: Pick<
+    HistoryStore,
+    "catchUp" | "isBehind" | "owedKeys" | "isSealing" | "sealSome"
+  >;
+  readonly sliceBudget?: Pick<SliceBudget, "spend">;
   readonly machine: Pick<Prefetcher, "prefetch">;
   readonly nowMs: () => number;
   /** Requests another turn. */
@@ -35,6 +42,18 @@ export class HistoryBacklog {
 
   get needsTurn(): boolean {
     return this.isBehind && !this.#isFetching;
+  }
+
+  /** Continues the seal of a file, if one has begun. Returns "more" if it needs another turn. */
+  sealSome(): "more" | "done" {
+    const { history, nowMs, sliceBudget } = this.#options;
+    if (history.isSealing) {
+      const startMs = nowMs();
+      history.sealSome();
+      const endMs = nowMs();
+      sliceBudget?.spend(endMs - startMs, endMs);
+    }
+    return history.isSealing ? "more" : "done";
   }
 
   runSlice(): void {

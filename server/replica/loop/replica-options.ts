@@ -55,6 +55,8 @@ export interface ReplicaOptions extends ReplicaPorts {
    * the number of entries that recent syncs have covered. A log without `syncInBackground` always blocks. Default: false.
    */
   readonly syncsInBackground?: (lastSyncMs: number, usualEntries: number) => boolean;
+  /** The place of this replica among the timed flushes of the cluster, from `flushPhaseOf`. Default: it flushes after exactly `flushMs`. */
+  readonly flushPhase?: number;
   /** Whether a client waits for changes of this replica. If not, a follower gathers entries (`apply-gathering.ts`). Default: true. */
   readonly isWatched?: () => boolean;
   /** Called before each turn and tick. It throws if the replica may no longer write to its files. */
@@ -73,6 +75,8 @@ export interface ReplicaOptions extends ReplicaPorts {
     | "isBehind"
     | "catchUp"
     | "owedKeys"
+    | "isSealing"
+    | "sealSome"
     | "copies"
     | "floor"
   >;

@@ -76,9 +76,11 @@ export const neededFrom = ({
 
 /**
  * Whether to request a checkpoint, because the log is long only for lack of one. Usually a checkpoint follows from
- * every few megabytes of changes.
+ * every few megabytes of changes. All replicas have the same entries, so `flushPhase` lowers the limit by up to a fifth.
  */
 export const isCheckpointDue = (
   target: Index,
   { syncedIndex, limits }: Pick<CompactionBounds, "syncedIndex" | "limits">,
-): boolean => target - syncedIndex > Math.max(16, limits.logEntriesMax / 2);
+  flushPhase = 0,
+): boolean =>
+  target - syncedIndex > Math.max(16, (1 - flushPhase / 5) * (limits.logEntriesMax / 2));

@@ -54,6 +54,8 @@ export interface MaintenanceOptions
     >,
     Pick<SnapshotSenderOptions, "releaseSpace"> {
   readonly raft: Raft;
+  /** See `ReplicaOptions`. */
+  readonly flushPhase?: number;
   /** The free space, and the free space below which the disk is low. */
   readonly disk: { readonly freeBytes: number; readonly neededBytes: number; readonly own: Room };
   /** Default: no other replica sends or receives snapshots. */
@@ -348,12 +350,13 @@ export class Maintenance {
 
   #compact(): void {
     if (!this.#hasChanged()) return;
-    const { log } = this.#options;
+    const { flushPhase, log } = this.#options;
     const bounds = this.#bounds();
     const requested = this.#requestedIndex();
     const given = compactionTarget(log, bounds);
     const needsRoom = given > this.#syncedIndex && log.bytes > (bounds.roomBytes ?? Infinity);
-    const isDue = given >= log.firstIndex && (needsRoom || isCheckpointDue(given, bounds));
+    const isDue =
+      given >= log.firstIndex && (needsRoom || isCheckpointDue(given, bounds, flushPhase));
     if (isDue || requested > this.#syncedIndex) this.#options.wantCheckpoint();
     const target = Math.max(given, Math.min(requested, neededFrom(bounds)));
     if (target >= log.firstIndex) log.compact(index(Math.min(target, this.#syncedIndex)));

@@ -100,6 +100,10 @@ export interface HistoryStore {
   catchUp(mayCopy?: () => boolean): void;
   /** The keys of the rows that `catchUp` copies next. */
   owedKeys(limit: number): string[];
+  /** The index of a full file is not stored yet. Reads are not affected. */
+  readonly isSealing: boolean;
+  /** Stores a slice of that index. A flush would store the rest at once. */
+  sealSome(): void;
   /** The state machine begins to flush the applied entries. After a crash it may start with this state. */
   flushing(): void;
   /** Deletes the changes up to `revision`, which must be applied. */

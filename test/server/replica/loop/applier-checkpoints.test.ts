@@ -58,7 +58,7 @@ function endless(
     toApply: () => [{ index: index(applied + 1) }],
     applied: () => {},
   };
-  const clock = { nowMs: 0, monotonicMs: (): number => clock.nowMs };
+  const clock = { nowMs: 0, monotonicMs: (): number => clock.nowMs, wallMs: () => 0 };
   const shrinker = { tick: () => false };
   const applier = new Applier({
     shrinker,
