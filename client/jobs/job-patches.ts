@@ -5,8 +5,8 @@
  *   2. In the next turn, the run decides and stores the answer, unless it is stored.
  *   3. The handler gets the answer before any call ends. So the question changes the order of no race.
  *
- * After work outside steps, another branch may be about to make the stored call. The run then continues its replay for a while
- * before it decides.
+ * If this run or an earlier one has done work outside steps, another branch may be about to make the stored call. The run then
+ * continues its replay for a while before it decides.
  *
  * A job whose patch is true may meet a worker with the old code, which would do the old work in addition. Old code looks like
  * code from which the question was removed. So code without the call gives the job back, until `job.retirePatch` has run in it.
@@ -54,6 +54,10 @@ const noProgress: Progress = { made: new Set(), replayed: new Set() };
 
 const textOf = (name: string, isRetired = false): string =>
   `\`job.${isRetired ? "retirePatch" : "patched"}(${JSON.stringify(name)})\``;
+
+/** Whether the record shows that its call may come only after work outside steps. */
+const followsWork = ({ kind, holdMs = 0 }: StepRecord): boolean =>
+  holdMs > 0 && (kind === "patch" || kind === "begin");
 
 export class JobPatches {
   readonly #steps: JobSteps;
@@ -113,7 +117,7 @@ export class JobPatches {
   async #decide(open: OpenQuestion): Promise<void> {
     const { progress, isPrompt, patienceMs } = open;
     const ahead = (open.ahead ??= recordsAhead(this.#steps.history, progress, !isPrompt));
-    if (open.state === "asked" && ahead.length > 0 && patienceMs > 0) {
+    if (open.state === "asked" && ahead[0] && (patienceMs > 0 || followsWork(ahead[0]))) {
       open.state = "waiting";
       this.#port.schedule();
       await this.#untilMade(ahead, patienceMs);

@@ -460,4 +460,24 @@ story("during a hold, each question uses up an attempt and waits for its pause",
   assert.match((await jobs.get("j"))?.error ?? "", "end the hold");
 });
 
+for (const kind of ["patch", "begin"])
+  story(`a question waits for a slower branch that has stored a ${kind}`, async (lab) => {
+    const { deploy, end } = await deployment(lab);
+    let runs = 0;
+    await deploy(async (job) => {
+      // A call gets a `begin` only if another call is open.
+      void job.step("rival", () => lab.sleep("2s"));
+      const slow = lab
+        .sleep("1s")
+        .then((): Promise<unknown> =>
+          kind === "patch" ? job.patched("slow") : job.step("slow", () => {}),
+        );
+      await job.step("first", () => {});
+      // The first run ends before it has stored its answer.
+      if (++runs === 1) return slow.then(() => job.giveBack({ tried: false }));
+      return job.patched("last");
+    });
+    assert.is(await end(), true);
+  });
+
 test.run();
