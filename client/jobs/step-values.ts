@@ -14,6 +14,7 @@ const notApplied = { outcome: "not_applied" } as const;
 
 /** The nodes have the same rule, but would reject the name only after the step has run. */
 export function checkName(name: string): void {
+  if (typeof name === "string" && name.length <= stepNameBytesMax && /^[ -~]+$/.test(name)) return;
   const bytes = typeof name === "string" && /^\P{Cc}+$/u.test(name) ? bytesOf(name) : null;
   if (bytes !== null && bytes.length <= stepNameBytesMax && textOf(bytes) === name) return;
   const detail = `\`name\` is a text of 1 to ${stepNameBytesMax} bytes without control characters`;
@@ -63,7 +64,9 @@ export function jsonOfValue(value: unknown, subject: string): string | undefined
     (lost) => badArgument(`${subject} has ${problemOf(lost)}; use plain data`, "value", notApplied),
     { instances: true },
   );
-  const bytes = json === undefined ? 0 : bytesOf(json).length;
+  // A UTF-16 code unit has at most three bytes.
+  if (json === undefined || 3 * json.length <= stepValueBytesMax) return json;
+  const bytes = bytesOf(json).length;
   if (bytes <= stepValueBytesMax) return json;
   const detail = `${subject} has ${bytes} bytes; the maximum is ${stepValueBytesMax}, so store it in a key`;
   throw new KvError("too_large", detail, notApplied);
