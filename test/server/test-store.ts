@@ -35,7 +35,11 @@ import {
 } from "../../server/domains/indexes/state/field-index.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { dueSlices } from "../../server/domains/indexes/state/slices.ts";
-import { featuresOfRelease, type HeldRelease } from "../../server/state/features/known-features.ts";
+import {
+  featuresOfRelease,
+  isActive,
+  type HeldRelease,
+} from "../../server/state/features/known-features.ts";
 import { migrationKey } from "../../server/domains/jobs/state/job-migration.ts";
 import type { MemberChange } from "../../server/store/cluster.ts";
 import type { Failure } from "../../server/store/failure.ts";
@@ -309,7 +313,9 @@ class LoneNode {
 
   runIndexSteps(): void {
     this.#settle();
-    for (let due; (due = this.machine.readRows(dueSlices)).length > 0;)
+    const widens = isActive(this.machine.applied.configuration, "queue-parts");
+    const dueNow = () => this.machine.readRows(dueSlices).filter((op) => widens || op !== "widen");
+    for (let due; (due = dueNow()).length > 0;)
       for (const op of due) this.execute(encodeIndexCommand({ op }), indexMachineNumber);
   }
 

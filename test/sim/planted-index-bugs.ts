@@ -20,8 +20,8 @@ const bugs: readonly PlantedBug[] = [
   {
     name: "indexes: a build skips the last key of a slice",
     file: slices,
-    find: "if (covers(built, key)) {",
-    replace: "if (covers(built, key) && passed !== sliceKeys - 1) {",
+    find: "if (isBuiltFrom(rows, built, key)) {",
+    replace: "if (isBuiltFrom(rows, built, key) && passed !== sliceKeys - 1) {",
   },
   {
     name: "indexes: the entry of the old value stays",

@@ -4,11 +4,12 @@ import type { Rules } from "../../state/keys/newest-rules.ts";
 import type { ChangedRows, QuotaRules } from "../../state/keys/quota-rules.ts";
 import { keySize } from "../../state/keys/row-sizes.ts";
 import { RowsLayer } from "../../state/rows/rows-layer.ts";
-import type { RowReader, Rows, ValueChecks } from "../../state/rows/rows.ts";
+import type { RowReader, Rows, ValueChanges, ValueChecks } from "../../state/rows/rows.ts";
 import { objectIn } from "./state/field-encoding.ts";
 import { entriesIn, fieldsOf, storedFields } from "./state/index-entries.ts";
 import { indexesCovering, indexListIn } from "./state/index-list.ts";
 import { backKey, entryKey } from "./state/index-rows.ts";
+import { isRowOfQueue } from "./state/rows-of-queues.ts";
 import { checksOf } from "./state/strict-indexes.ts";
 
 export const indexQuota: QuotaRules = {
@@ -38,9 +39,13 @@ function indexGrowthOf(rows: RowReader, { written, removedKeys }: ChangedRows): 
   const list = indexListIn(rows);
   const indexesOf = (key: string) => indexesCovering(list, key);
   let growth = 0;
+  let changes: ValueChanges | undefined;
   for (const { key, value } of written) {
     const covering = indexesOf(key);
-    const object = covering.length === 0 ? null : objectIn(value);
+    if (covering.length === 0) continue;
+    changes ??= new Map(written.map((row) => [row.key, row]));
+    if (isRowOfQueue(rows, key, changes)) continue;
+    const object = objectIn(value);
     for (const fieldIndex of covering) {
       const { id } = fieldIndex;
       const before = storedFields(rows, id, key);

@@ -24,6 +24,7 @@
  * | `release-3` | lets an open output expire | this file |
  * | `release-3` | ignores the settings in a write to an existing stream | `stream-settings.ts` |
  * | `release-3` | allows 64 indexes, indexes no deep value, and lets a unique index take an array or an object as null | `shallow-indexes.ts` |
+ * | `queue-parts` | creates a strict index that omits all keys with the names of a queue's data | this file |
  * | `queue-parts` | ignores the settings of job groups | `earlier-jobs.ts` |
  *
  * The other features of the baseline only allow new commands, which earlier logs do not contain.
@@ -53,6 +54,7 @@ export function withEarlierRules(newest: Rules, has: (feature: Feature) => boole
     ...(!has("unlimited-expiry") && { deadlinesMax }),
     ...(!has("exact-lease-counts") && { putProblem: attachProblem }),
     ...(!has("series-blocks") && { runSeriesCommand: runPlainSeriesCommand }),
+    ...(!has("queue-parts") && { indexes: { ...newest.indexes, queueNames: undefined } }),
     ...(!has("release-3") && {
       outlivesDeadline: () => false,
       streamOperation: withoutLaterSettings,

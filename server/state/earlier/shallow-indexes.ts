@@ -1,7 +1,6 @@
 /**
  * Indexes before the feature `release-3`. A plain index skips a value with more than 64 levels, and a strict index rejects it.
  * A unique index takes an array or an object in its field as null. A keyspace has at most 64 indexes, of any size.
- * Under the name of a queue's data, a unique index rejects only a claim.
  */
 
 import { isUtf8 } from "node:buffer";
@@ -20,7 +19,7 @@ const isTooDeep = (value: Uint8Array): boolean =>
 export const shallowIndexRules: IndexRules = {
   limits: { countMax: 64, bytesMax: Infinity },
   objectIn: (value) => (hasIndexedDepth(value) ? objectIn(value) : null),
-  guardsEntries: false,
+  queueNames: undefined,
   unreadable: (_, { value, object }) =>
     object === null && isTooDeep(value) ? { reason: "tooDeep", numbers: [BigInt(depthMax)] } : null,
 };

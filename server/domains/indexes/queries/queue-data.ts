@@ -12,18 +12,12 @@ import { assert } from "../../../base/assert.ts";
 import type { Row } from "../../../state/commands/row.ts";
 import type { Failure } from "../../../store/failure.ts";
 import { isJobState, migrationKey } from "../../jobs/state/job-migration.ts";
-import { jobOfAddress, jobOfKey, jobOfValueKey, jobValueKey } from "../../jobs/state/job-rows.ts";
+import { jobOfKey, jobOfValueKey } from "../../jobs/state/job-rows.ts";
 import { isAddress, isPart } from "../../jobs/state/part-addresses.ts";
 import { partMigrationKey } from "../../jobs/state/part-migration.ts";
+import { neighboursOf } from "../state/rows-of-queues.ts";
 
 const markKeys = [migrationKey, partMigrationKey];
-
-function neighboursOf(key: string): string[] {
-  const [state, part] = [jobOfKey(key), jobOfAddress(key)];
-  if (state !== null) return [jobValueKey(state.queue, state.id)];
-  if (part?.suffix !== "result") return [];
-  return ["done", "parent"].map((suffix) => `${jobValueKey(part.queue, part.id)}.${suffix}`);
-}
 
 export class QueueData {
   readonly #access: Pick<ReplicaAccess, "read">;

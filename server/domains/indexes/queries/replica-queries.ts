@@ -3,7 +3,6 @@
 import { queryLimits } from "../../../../client/wire/query.ts";
 import type { Failure, Result } from "../../../store/failure.ts";
 import type { FieldIndex } from "../state/index-list.ts";
-import type { Omission, OmittedKeys } from "./omitted-keys.ts";
 import { advisedIndex, planOfKeys, plansOf, type Plan, type PrefixQuery } from "./plan.ts";
 import { rangeOfRun } from "./run-range.ts";
 import {
@@ -31,12 +30,10 @@ const probedEntriesMax = 256;
 const probedRunsMax = 32;
 
 interface FindOptions extends Omit<ScanOptions, "scanMax"> {
-  /** They are ready, and have an entry for each key that can match, apart from `omittedKeys`. */
+  /** They are ready, and have an entry for each key that can match. */
   readonly indexes: readonly FieldIndex[];
   /** The revision at which the indexes were read. */
   readonly minRevision: number;
-  /** Without it, a key that a strict index omits does not match. */
-  readonly omittedKeys?: OmittedKeys;
 }
 
 export async function findMatches(
@@ -51,12 +48,7 @@ export async function findMatches(
     : // A list of keys has a run for each, and only a single run can end early.
       Math.max(asked, query.mayEndEarly ? queryLimits.listValues : 0);
   let plan = await smallestOf(access, query.prefix, plansOf(indexes, query));
-  const known = plan.index?.isStrict ? await options.omittedKeys?.under(query.prefix) : undefined;
-  if (known?.ok === false) return known;
-  const omission = known?.omission;
-  if (mayOmit(omission)) return withoutStrictIndexes(access, query, options, omission?.key);
   let found = await scan(access, query, plan, { ...options, scanMax });
-  if (mayOmit(omission)) return withoutStrictIndexes(access, query, options, omission?.key);
   if (found === overScanMax && query.mayEndEarly === true) {
     plan = planOfKeys(query);
     found = await scan(access, query, plan, { ...options, scanMax });
@@ -66,23 +58,6 @@ export async function findMatches(
   if (found.revision < options.minRevision) return replacedState;
   const advised = found.scanned > adviceKeysMin ? advisedIndex(query, plan) : undefined;
   return { ...found, index: plan.index, advisedIndex: advised };
-}
-
-const mayOmit = (omission: Omission | undefined): boolean =>
-  omission !== undefined && (omission.key !== null || omission.isOutdated);
-
-async function withoutStrictIndexes(
-  access: ScanAccess,
-  query: PrefixQuery,
-  options: FindOptions,
-  omittedKey: string | null = null,
-): Promise<Result<Found> | AdvisedFailure> {
-  if (omittedKey === null) return replacedState;
-  const indexes = options.indexes.filter(({ isStrict }) => !isStrict);
-  const found = await findMatches(access, query, { ...options, indexes });
-  if (found.ok || !("advisedIndex" in found)) return found;
-  const cause = `an index with \`unique\` or [] cannot serve it, because it omits ${JSON.stringify(omittedKey)}, which has the name of a queue's data; rename such keys`;
-  return { ...found, detail: `${found.detail}; ${cause}` };
 }
 
 function tooManyKeys(query: PrefixQuery, plan: Plan, scanMax: number): AdvisedFailure {

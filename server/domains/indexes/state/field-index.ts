@@ -62,8 +62,8 @@ export const definitionsBytesMax = 256 * 1_024;
 /** Maximum indexes whose prefix one key can have. */
 export const overlappingIndexesMax = 8;
 
-/** The leader proposes them (`server/domains/indexes/state/slices.ts`). `resume` needs the feature `release-3`. */
-export const indexSlices = ["sweep", "clear", "build", "resume"] as const;
+/** The leader proposes them (`server/domains/indexes/state/slices.ts`). `resume` needs the feature `release-3`, and `widen` needs `queue-parts`. */
+export const indexSlices = ["sweep", "clear", "build", "resume", "widen"] as const;
 export type IndexSlice = (typeof indexSlices)[number];
 
 export type FieldIndexCommand =

@@ -19,7 +19,12 @@ export interface StoredIndex extends FieldIndexDefinition {
   readonly id: number;
   /** The build has ended. */
   readonly isReady: boolean;
-  /** The build of a strict index has stopped before this key, until the next `create`, or until the key or its holder is removed. */
+  /**
+   * Only for a strict index: whether it has the keys of users that are named like the data of a queue. An index from before the feature
+   * `queue-parts` omits them, until `widen` slices have added them.
+   */
+  readonly queueNames?: "adding" | "all" | undefined;
+  /** The build or the widening of a strict index has stopped before this key, until the next `create`, or until the key or its holder is removed. */
   readonly blocked?: BlockedBuild | undefined;
 }
 
@@ -90,7 +95,7 @@ export const indexListIn = (rows: RowReader): DecodedList => indexListOf(rows.ge
 /** The stored properties of the list and of an index, in their stored order. */
 const storedNames = [
   ...["lastId", "indexes", "dropped"],
-  ...["id", "prefix", "fields", "flat", "unique", "isReady", "blocked"],
+  ...["id", "prefix", "fields", "flat", "unique", "isReady", "queueNames", "blocked"],
   ...["key", "holder"],
 ];
 
@@ -113,9 +118,15 @@ export const isSameIndex = (a: FieldIndexDefinition, b: FieldIndexDefinition): b
 export const selects = ({ prefix, flat }: FieldIndexDefinition, key: string): boolean =>
   key.startsWith(prefix) && !isHidden(key) && !(flat && key.includes("/", prefix.length));
 
-/** A strict index omits the keys that queues keep for themselves, because a rejection would stop the queue. */
-export const covers = (definition: FieldIndexDefinition, key: string): boolean =>
-  selects(definition, key) && !(isOwnKeyOfQueue(key) && isStrict(definition));
+export const omitsQueueNames = (fieldIndex: FieldIndex): boolean =>
+  fieldIndex.isStrict && fieldIndex.queueNames === undefined;
+
+/** Whether the index may lack keys that it selects, even if it is ready. */
+export const isNarrow = (fieldIndex: FieldIndex): boolean =>
+  fieldIndex.isStrict && fieldIndex.queueNames !== "all";
+
+export const covers = (fieldIndex: FieldIndex, key: string): boolean =>
+  selects(fieldIndex, key) && !(omitsQueueNames(fieldIndex) && isOwnKeyOfQueue(key));
 
 export const indexesCovering = ({ indexesAt }: DecodedList, key: string): FieldIndex[] =>
   indexesAt(key).filter((each) => covers(each, key));

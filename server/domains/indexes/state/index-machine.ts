@@ -6,6 +6,7 @@ import {
   type FieldIndexDefinition,
   indexMachineNumber,
   decodeIndexCommand,
+  isStrict,
 } from "./field-index.ts";
 import {
   changeIndex,
@@ -51,7 +52,7 @@ export const indexMachine: Machine = {
       .map((bytes) => decodeIndexCommand(bytes, 0))
       .some(
         (command) =>
-          typeof command === "string" || command.op === "create" || command.op === "build",
+          typeof command === "string" || ["create", "build", "widen"].includes(command.op),
       );
     return adds ? addsData : { ...effectOfDeletion(commands), purpose: "frees" };
   },
@@ -80,7 +81,8 @@ function create(write: IndexWrite, definition: FieldIndexDefinition, rules: Inde
   if (found !== undefined) return false;
   if (exceededLimit(list, definition, rules.limits) !== null) return false;
   const id = list.lastId + 1;
-  const indexes = [...list.indexes, { ...definition, id, isReady: false }];
+  const queueNames = isStrict(definition) ? rules.queueNames : undefined;
+  const indexes = [...list.indexes, { ...definition, id, isReady: false, queueNames }];
   putIndexList(write, { ...list, lastId: id, indexes });
   return true;
 }

@@ -7,6 +7,7 @@
  * | `expire` of a claim | its entries; their keys |
  * | removal | the ends of the queue; the place of its next part |
  * | build | the progress; the next keys; their back rows; their entries; the holders of their claims |
+ * | widen | the progress; the next keys; the omitted ones and their back rows; their entries; the holders of their claims |
  * | resume | the definitions; the keys that block builds |
  * | sweep | the ends of the queue; its first parts; their keys and back rows; their entries |
  * | clear | the progress; the next rows; the neighbours of the last row |
@@ -27,6 +28,7 @@ import type {
   Stages,
   StagesNeed,
 } from "../../../state/port/prefetch.ts";
+import { placesOfKey } from "../../../state/rows/addressed-rows.ts";
 import { firstKeysIn, type RowReader } from "../../../state/rows/rows.ts";
 import { objectIn } from "./field-encoding.ts";
 import { entriesOnlyIn, fieldsOf, storedFields } from "./index-entries.ts";
@@ -48,6 +50,7 @@ import {
   progressKey,
 } from "./index-rows.ts";
 import { partKey, queueEndsIn, removedQueueKey } from "./removed-keys.ts";
+import { neighboursOf } from "./rows-of-queues.ts";
 import {
   blockersOf,
   buildBytesMax,
@@ -55,11 +58,14 @@ import {
   extraEntriesIn,
   extraEntriesMax,
   keysToSweep,
+  keysToWiden,
   nextToBuild,
+  nextToWiden,
   partsToSweep,
   rangeLeft,
   rowsToBuild,
   sliceKeys,
+  widenKeysMax,
 } from "./slices.ts";
 import { claimPrefixesOf, holdersAt, isClaimPrefix } from "./strict-indexes.ts";
 import type { DomainNeeds } from "../../../state/keys/declared-needs.ts";
@@ -259,15 +265,46 @@ function* build(rows: RowReader, keysMax: number): Stages {
   if (last === undefined) return;
   // The back rows are neighbours, so one scan costs less than a search for each of them.
   const [start, end] = [backKey(built.id, range.start), backKey(built.id, afterKey(last.key))];
-  yield [changedRange({ start, end }, sliceKeys)];
+  const others = built.queueNames === undefined ? [] : changes.map(({ key }) => key);
+  yield [changedRange({ start, end }, sliceKeys), ...others.flatMap(queueRowNeeds)];
+  yield* builtEntries(rows, built.id, changes);
+}
+
+/** Reads the back rows of `changes`. */
+function* builtEntries(rows: RowReader, id: number, changes: readonly PutChange[]): Stages {
   const claims = changes.flatMap((each) => each.claims);
   // Many new entries shift each other between pages, up to the pages beside the first and the last entry.
   yield [
     ...entryNeeds(rows, changes),
-    changedRange(prefixRange(entriesPrefix(built.id)), 1),
+    changedRange(prefixRange(entriesPrefix(id)), 1),
     ...claims.map(claimNeed),
   ];
   yield* holders(rows, claims, null);
+}
+
+/** The rows that tell whether the key has the data of a queue. */
+const queueRowNeeds = (key: string): KeyNeed[] =>
+  [key, ...neighboursOf(key)].flatMap(placesOfKey).map((place) => keyNeed(place, "read"));
+
+function* widen(rows: RowReader, keysMax: number): Stages {
+  yield [keyNeed(indexListKey, anyRow)];
+  const built = nextToWiden(rows);
+  if (built === undefined) return;
+  yield [progressNeed(built.id)];
+  const range = rangeLeft(rows, built.id, built.prefix);
+  yield [{ kind: "range", range, limit: widenKeysMax, use: "count" }];
+  const keys = keysToWiden(rows, built).keys.slice(0, keysMax);
+  yield keys.map((key) => keyNeed(key, "keys"));
+  const changes: PutChange[] = [];
+  for (let [at, bytes] = [0, 0]; at < keys.length && bytes < buildBytesMax; at++) {
+    const key = keys[at] as string;
+    yield queueRowNeeds(key);
+    const { value = noBytes } = rows.get(key) ?? {};
+    bytes += value.byteLength;
+    changes.push(...changesOfPut([built], key, value));
+  }
+  yield changes.map(backNeed);
+  yield* builtEntries(rows, built.id, changes);
 }
 
 function* resume(rows: RowReader): Stages {
@@ -319,7 +356,7 @@ export const needOfIndexCommand = ({ op }: FieldIndexCommand): StagesNeed => ({
   kind: "stages",
   rowCount: sliceKeys,
   isEarly: false,
-  stages: { build, resume, sweep, clear, create, drop }[op],
+  stages: { build, widen, resume, sweep, clear, create, drop }[op],
 });
 
 /** The claims of a value in the unique indexes. An `expire` of a claim deletes its overdue holder. */

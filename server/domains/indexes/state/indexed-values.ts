@@ -8,6 +8,7 @@
  *   put ───────────────────────────────► moves the entry of its key at once
  *   removal ─► queue of removed keys ──► a *sweep* slice deletes the entry later
  *   create ──► *build* slices ──────────► add the entries of older keys; then the index is *ready*
+ *   upgrade ─► *widen* slices ──────────► add the keys that a strict index of 2.0.0 has omitted
  *   drop ────► *clear* slices ──────────► delete its rows
  *
  * Invariant: in a ready index, each existing key has exactly the entries of its current value. Every other entry is *dead*: its

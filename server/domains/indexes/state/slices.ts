@@ -1,8 +1,10 @@
 /**
- * The slices that build, sweep and clear indexes, and that resume a blocked build. Rows and bytes limit a slice, never the time, so all nodes do equal work.
+ * The slices that build, widen, sweep and clear indexes, and that resume a blocked build. Rows and bytes limit a slice, never the time, so all nodes do equal work.
  * A slice without work changes nothing. Each slice returns about the number of rows that it has visited.
  */
 
+import { must } from "../../../base/assert.ts";
+import { isOwnKeyOfQueue } from "../../jobs/state/job-rows.ts";
 import { arrayFieldOf, type IndexSlice, indexSlices } from "./field-index.ts";
 import {
   afterKey,
@@ -18,6 +20,7 @@ import {
   covers,
   indexesCovering,
   indexListIn,
+  isNarrow,
   putIndexList,
   type BlockedBuild,
   type FieldIndex,
@@ -30,11 +33,13 @@ import {
   type IndexWrite,
 } from "./index-rows.ts";
 import { hasRemovedKeys, partsIn, removeFirstKeys } from "./removed-keys.ts";
+import { isRowOfQueue } from "./rows-of-queues.ts";
 import { IndexCheck, type IndexRules } from "./strict-indexes.ts";
 
 /** These limits decide what a stored log entry does, so they never change. */
 export const sliceKeys = 128;
 export const buildBytesMax = 1 << 20;
+export const widenKeysMax = 2_000;
 export const clearRowsMax = 2 * sliceKeys;
 /** A build or a sweep takes no further key after this number of `extraEntriesIn`. */
 export const extraEntriesMax = 4 * sliceKeys;
@@ -49,6 +54,7 @@ export const isDue: Readonly<Record<IndexSlice, (rows: RowReader) => boolean>> =
   clear: (rows) => indexListIn(rows).dropped.length > 0,
   build: (rows) => nextToBuild(rows) !== undefined,
   resume: (rows) => resumable(rows).length > 0,
+  widen: (rows) => nextToWiden(rows) !== undefined,
 };
 
 export const dueSlices = (rows: RowReader): IndexSlice[] =>
@@ -62,7 +68,7 @@ export const blockersOf = ({ blocked }: FieldIndex): string[] =>
 
 /** A build reads no clock, so an overdue key can block it. The block lasts only while its keys exist. */
 const resumable = (rows: RowReader): FieldIndex[] =>
-  indexListIn(rows).unfinished.filter((each) =>
+  indexListIn(rows).strict.filter((each) =>
     blockersOf(each).some((key) => rows.revisions(key) === null),
   );
 
@@ -103,18 +109,25 @@ export function rowsToBuild(
   return { found, isLast: true };
 }
 
-/** The build of a strict index stops before a value that a write could not have stored. */
-function build(write: IndexWrite, rules: IndexRules): number {
+/** Whether a build gives the key entries. An index that omits no name must skip the data of queues that is not migrated yet. */
+const isBuiltFrom = (rows: RowReader, built: FieldIndex, key: string): boolean =>
+  covers(built, key) && !(built.queueNames !== undefined && isRowOfQueue(rows, key));
+
+interface Additions {
+  readonly built: FieldIndex;
+  readonly found: readonly Row[];
+  readonly rules: IndexRules;
+}
+
+/** Adds the entries of the first `passed` rows. A strict index stops before a value that a write could not have stored. */
+function addEntries(write: IndexWrite, { built, found, rules }: Additions) {
   const { rows } = write;
-  const built = nextToBuild(rows);
-  if (built === undefined) return 0;
-  const { found, isLast } = rowsToBuild(rows, built);
   const entries = new IndexEntries(write, built.id);
   const check = built.isStrict ? new IndexCheck(rows, built, { rules, changes: new Set() }) : null;
   let blocked: BlockedBuild | undefined;
   let [passed, extraEntries] = [0, 0];
   for (const { key, value } of found) {
-    if (covers(built, key)) {
+    if (isBuiltFrom(rows, built, key)) {
       const object = rules.objectIn(value);
       const violation = check?.rejectionOf({ key, value, object })?.violation;
       if (violation !== undefined) {
@@ -128,12 +141,61 @@ function build(write: IndexWrite, rules: IndexRules): number {
     passed++;
     if (extraEntries >= extraEntriesMax) break;
   }
-  const changed = entries.finish();
+  return { passed, blocked, changed: entries.finish() };
+}
+
+function build(write: IndexWrite, rules: IndexRules): number {
+  const { rows } = write;
+  const built = nextToBuild(rows);
+  if (built === undefined) return 0;
+  const { found, isLast } = rowsToBuild(rows, built);
+  const { passed, blocked, changed } = addEntries(write, { built, found, rules });
   const progress = progressIn(rows, built.id);
   const isReady = isLast && passed === found.length;
   const after = isReady ? null : (found[passed - 1]?.key ?? progress.after);
   putProgress(write, built.id, { ...progress, after });
   if (isReady || blocked !== undefined) changeIndex(write, built.id, { isReady, blocked });
+  return Math.max(sliceKeys, changed);
+}
+
+/** The first ready index that lacks names, as its slices see it. From the first slice on, each put of such a key gets its entries. */
+export function nextToWiden(rows: RowReader): FieldIndex | undefined {
+  const { strict } = indexListIn(rows);
+  const next = strict.find((each) => each.isReady && isNarrow(each) && !each.blocked);
+  return next && { ...next, queueNames: "adding" };
+}
+
+/** The omitted keys among the next keys of the index. `last` is the last key that was read, or null at the end of the prefix. */
+export function keysToWiden(rows: RowReader, { id, prefix }: FieldIndex) {
+  const keys: string[] = [];
+  let count = 0;
+  const options = { reverse: false, keysOnly: true, indexOnly: true };
+  for (const { key } of rows.scan(rangeLeft(rows, id, prefix), options)) {
+    if (isOwnKeyOfQueue(key)) keys.push(key);
+    if (++count === widenKeysMax || keys.length === sliceKeys) return { keys, last: key };
+  }
+  return { keys, last: null };
+}
+
+/** The index stays ready, so it keeps its claims and serves its own reads, also while a key blocks these slices. */
+function widen(write: IndexWrite, rules: IndexRules): number {
+  const { rows } = write;
+  const built = nextToWiden(rows);
+  if (built === undefined) return 0;
+  const { keys, last } = keysToWiden(rows, built);
+  const found: Row[] = [];
+  for (let bytes = 0; found.length < keys.length && bytes < buildBytesMax;) {
+    const row = must(rows.get(keys[found.length] as string), "a listed key has a row");
+    bytes += row.value.byteLength;
+    found.push(row);
+  }
+  const { passed, blocked, changed } = addEntries(write, { built, found, rules });
+  const progress = progressIn(rows, built.id);
+  const hasPassedAll = passed === keys.length;
+  const after = hasPassedAll ? last : (keys[passed - 1] ?? progress.after);
+  putProgress(write, built.id, { ...progress, after });
+  const queueNames = hasPassedAll && last === null ? "all" : "adding";
+  changeIndex(write, built.id, { queueNames, blocked });
   return Math.max(sliceKeys, changed);
 }
 
@@ -206,4 +268,5 @@ export const slices: Readonly<
   sweep,
   clear,
   resume,
+  widen,
 };

@@ -6,7 +6,7 @@
  * | `duplicate` | has a *claim* of another key, its *holder*. A claim is an entry of a unique index without a null |
  * | `tooManyElements` | would get more than `indexElementsMax` entries |
  * | `uncomparable` | has an array or an object in a field of a unique index, which would count as null and never collide |
- * | `keyOfQueue` | would have an entry, but its key has the form of a queue's own key |
+ * | `keyOfQueue` | would have an entry, but the index still omits the names of a queue's data (`StoredIndex.queueNames`) |
  * | `tooManyEntries` | would bring its log entry above `writtenElementsMax` |
  *
  * The check concerns the state after a whole transaction, so two keys can swap their values (`server/state/keys/transact.ts`).
@@ -14,7 +14,7 @@
  * - A deleted key holds nothing. A put removes the dead entries of its claims, so a check never scans far (`indexed-values.ts`).
  * - An overdue key holds nothing, because the `expire` before a write names its claims (`server/replica/loop/named-expiry.ts`).
  * - During its build, the index has only the keys that the build has passed. So an old duplicate blocks the build, and no write.
- * - No rejection stops a queue. The index omits the rows of queues (`covers`), and a job is a hidden record. If a failed job
+ * - No rejection stops a queue. The index omits the rows of queues (`rows-of-queues.ts`), and a job is a hidden record. If a failed job
  *   cannot have its `keysIfFailed`, it moves to the queue of failed jobs (`server/domains/jobs/state/job-moves.ts`).
  */
 
@@ -37,6 +37,7 @@ import {
 import { compareKeys, prefixRange } from "../../../state/commands/key-range.ts";
 import type { Rejection } from "../../../state/commands/rejection.ts";
 import { isJobState } from "../../jobs/state/job-migration.ts";
+import { PartReader } from "../../jobs/state/queue-parts.ts";
 import type { RowReader, ValueChanges, ValueChecks } from "../../../state/rows/rows.ts";
 import {
   elementsOf,
@@ -50,12 +51,14 @@ import {
 import { entriesIn, storedFields } from "./index-entries.ts";
 import {
   covers,
+  omitsQueueNames,
   selects,
   type DecodedList,
   type FieldIndex,
   type IndexLimits,
 } from "./index-list.ts";
 import { entryKey, indexRowsPrefix, keyOfEntry, progressIn } from "./index-rows.ts";
+import { isRowOfQueue } from "./rows-of-queues.ts";
 
 /** Whether a put of the key changes the index. */
 export function isIndexed(rows: RowReader, fieldIndex: FieldIndex, key: string): boolean {
@@ -101,8 +104,8 @@ export interface CheckedValue {
 export interface IndexRules {
   readonly limits: IndexLimits;
   readonly objectIn: typeof objectIn;
-  /** Whether `keyOfQueue` applies to each entry with a value. A transaction that queries the index would miss such a put. */
-  readonly guardsEntries: boolean;
+  /** For a new strict index. */
+  readonly queueNames: "all" | undefined;
   /** Null if a strict index can know all claims of the value. */
   readonly unreadable: (
     fieldIndex: FieldIndex,
@@ -113,7 +116,7 @@ export interface IndexRules {
 export const indexRules: IndexRules = {
   limits: { countMax: fieldIndexesMax, bytesMax: definitionsBytesMax },
   objectIn,
-  guardsEntries: true,
+  queueNames: "all",
   unreadable({ unique, paths }, { object }) {
     const at = unique === true && object !== null ? uncomparableFieldOf(object, paths) : -1;
     return at < 0 ? null : { reason: "uncomparable", numbers: [BigInt(at)] };
@@ -235,26 +238,27 @@ class StrictIndexes implements ValueChecks {
   }
 
   rejectionOfName(key: string, value: Uint8Array): Rejection | null {
-    if (!isOwnKeyOfQueue(key)) return null;
-    const guardsEntries = this.#rules.guardsEntries && !isJobState(value);
-    const object = guardsEntries || jobOfKey(key) === null ? this.#rules.objectIn(value) : null;
+    if (!isOwnKeyOfQueue(key) || jobOfKey(key) !== null) return null;
+    const omitting = this.#list.strict.filter(
+      (each) => omitsQueueNames(each) && selects(each, key),
+    );
+    const object = omitting.length === 0 ? null : this.#rules.objectIn(value);
     // A worker replaces the placeholder of its result.
-    if (object === null || pendingMsIn(this.#rows.get(key)?.contentType) !== null) return null;
+    if (object === null || pendingMsIn(new PartReader(this.#rows).get(key)?.contentType) !== null)
+      return null;
     // The settings of a queue are puts too.
     if (mayBeJobState(key) && Object.values(object).every(Number.isInteger)) return null;
-    const isGuarded = (tuple: IndexedTuple): boolean =>
-      guardsEntries ? tuple.values.some((each) => each !== null) : isClaim(tuple);
     const isEvaded = (each: FieldIndex): boolean =>
-      selects(each, key) &&
-      tuplesOf(object, each.paths).some((tuple) => arrayFieldOf(each) >= 0 || isGuarded(tuple));
-    return this.#list.strict.some(isEvaded) ? { reason: "keyOfQueue", key, numbers: [] } : null;
+      tuplesOf(object, each.paths).some((tuple) => arrayFieldOf(each) >= 0 || isClaim(tuple));
+    return omitting.some(isEvaded) ? { reason: "keyOfQueue", key, numbers: [] } : null;
   }
 
   rejectionOf(changes: ValueChanges): Rejection | null {
     const jobValues = jobValueKeysIn(changes);
     const values: CheckedValue[] = [];
     for (const [key, row] of changes) {
-      if (row !== null && this.covers(key) && !jobValues.includes(key))
+      if (row === null || !this.covers(key) || jobValues.includes(key)) continue;
+      if (!this.#isOfQueue(key, changes))
         values.push({ key, value: row.value, object: this.#rules.objectIn(row.value) });
     }
     if (values.length === 0) return null;
@@ -270,6 +274,11 @@ class StrictIndexes implements ValueChecks {
       }
     }
     return null;
+  }
+
+  /** Before `queue-parts`, progress is a key like any other. */
+  #isOfQueue(key: string, changes: ValueChanges): boolean {
+    return this.#rules.queueNames !== undefined && isRowOfQueue(this.#rows, key, changes);
   }
 
   /** A value counts with its new elements, or with its old ones if they are more. */

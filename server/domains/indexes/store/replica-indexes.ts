@@ -26,6 +26,7 @@ import {
 import {
   exceededLimit,
   indexListOf,
+  isNarrow,
   isSameIndex,
   type FieldIndex,
   type IndexLimits,
@@ -52,7 +53,6 @@ import type { OnceOptions, ReadMeta, ReadOptions, RowSelection } from "../../../
 import type { Store } from "../../../store/store.ts";
 import { placeIn } from "../queries/cursor.ts";
 import { countWithDefaults, hasOwnDefaults, rowsWithDefaults } from "./defaulted-listing.ts";
-import { OmittedKeys } from "../queries/omitted-keys.ts";
 import type { PrefixQuery } from "../queries/plan.ts";
 import { findMatches } from "../queries/replica-queries.ts";
 import type { ScanAccess } from "../queries/scan.ts";
@@ -108,6 +108,9 @@ const unready = (
   field: "index",
 });
 
+const narrowAdvice =
+  "an index with `unique` or [] serves queries shortly after all nodes are upgraded and no hold is left, unless kv index list shows it as blocked";
+
 const noBlock = { ok: true, blocked: undefined } as const;
 
 const changedMeanwhile = conflict(
@@ -123,11 +126,9 @@ export const compareDefinitions = (a: FieldIndexDefinition, b: FieldIndexDefinit
 
 export class ReplicaIndexes implements IndexPort {
   readonly #options: ReplicaIndexesOptions;
-  readonly #omittedKeys: OmittedKeys;
 
   constructor(options: ReplicaIndexesOptions) {
     this.#options = options;
-    this.#omittedKeys = new OmittedKeys(options);
   }
 
   async create(definition: FieldIndexDefinition, options: OnceOptions = {}) {
@@ -245,13 +246,15 @@ export class ReplicaIndexes implements IndexPort {
     // Each round but the last has lost its index to a drop.
     for (let seen = first; ;) {
       // A flat index lacks some keys of its prefix.
-      const indexes = seen.indexes.filter(
+      const ready = seen.indexes.filter(
         ({ prefix, isReady, flat }) =>
           prefix === query.prefix && isReady && (!flat || query.flat === true),
       );
+      const indexes = ready.filter((each) => !isNarrow(each));
       const scope = { indexes, after, minRevision: seen.revision, signal: options.signal };
-      const omittedKeys = this.#omittedKeys;
-      const found = await findMatches(this.#options, query, { ...scope, omittedKeys });
+      const found = await findMatches(this.#options, query, scope);
+      if (!found.ok && "advisedIndex" in found && indexes.length < ready.length)
+        return { ...found, detail: `${found.detail}; ${narrowAdvice}` };
       if (!found.ok) return found;
       const { index, lastRevision } = found;
       if (index === null || lastRevision === seen.revision) return { ...found, ...first.meta };
@@ -310,7 +313,8 @@ export class ReplicaIndexes implements IndexPort {
     seen: Seen,
     { isDropped = false, read = {} }: { isDropped?: boolean; read?: ReadOptions } = {},
   ): Promise<Result<{ readonly status: IndexStatus }>> {
-    const { id, isReady } = fieldIndex;
+    const { id } = fieldIndex;
+    const isReady = fieldIndex.isReady && fieldIndex.queueNames !== "adding";
     const block = isDropped ? noBlock : await this.#blockOf(fieldIndex, seen, read);
     if (!block.ok) return block;
     const { blocked } = block;

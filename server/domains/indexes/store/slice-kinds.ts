@@ -29,4 +29,5 @@ export const indexSliceKinds: readonly SliceKind[] = [
     freesSpace: true,
     isAllowed: (configuration) => isActive(configuration, "release-3"),
   },
+  { ...kindOf("widen"), isAllowed: (configuration) => isActive(configuration, "queue-parts") },
 ];

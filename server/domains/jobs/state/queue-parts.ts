@@ -12,7 +12,6 @@
  *   - A scan shows parts only if its range names them, or with `withAddresses`.
  */
 
-import { pendingMsIn } from "../../../../client/wire/pending-result.ts";
 import type { Index } from "../../../raft/entry.ts";
 import { compareKeys, type KeyRange } from "../../../state/commands/key-range.ts";
 import type { Row, RowRevisions } from "../../../state/commands/row.ts";
@@ -27,7 +26,6 @@ import {
   type RowReader,
   type Rows,
   type ScanOptions,
-  type ValueChecks,
 } from "../../../state/rows/rows.ts";
 import type { EmptyFolders } from "./empty-folders.ts";
 import {
@@ -199,27 +197,5 @@ export class QueueParts extends RowsLayer {
   override touch(key: string, expiresMs: number | undefined): void {
     const isHiddenPart = isAddress(key) && super.revisions(partKeyOf(key)) !== null;
     super.touch(isHiddenPart ? partKeyOf(key) : key, expiresMs);
-  }
-
-  /** No index has a part, so the checks take its put as the deletion of the key. */
-  override get checks(): ValueChecks | undefined {
-    const { checks } = this.#rows;
-    if (checks === undefined) return undefined;
-    return {
-      covers: (key) => checks.covers(key),
-      // A worker replaces the placeholder of its result, which the rows below do not show.
-      rejectionOfName: (key, value) =>
-        isAddress(key) && pendingMsIn(this.get(key)?.contentType) !== null
-          ? null
-          : checks.rejectionOfName(key, value),
-      rejectionOf: (changes) => {
-        const parts = [...changes].filter(
-          ([key, row]) => row !== null && isPart(this, { contentType: null, ...row, key }),
-        );
-        if (parts.length === 0) return checks.rejectionOf(changes);
-        const removals = parts.map(([key]) => [key, null] as const);
-        return checks.rejectionOf(new Map([...changes, ...removals]));
-      },
-    };
   }
 }

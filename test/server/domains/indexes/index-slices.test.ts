@@ -311,4 +311,32 @@ test("a new leader continues a build", () => {
   assert.is(cluster.entries, 5 * sliceKeys);
 });
 
+test("an upgrade adds the omitted keys to a strict index on all replicas, also after a crash", () => {
+  const cluster = new Cluster(3, {}, { features: [] });
+  const omitted = Array.from({ length: 3 * sliceKeys }, (_, at) => `k/job/${at}.result`);
+  const puts = omitted.map((key) => cluster.put(cluster.awaitLeader(), key, '{"tags":[1]}'));
+  cluster.time.until(() => puts.every(({ answer }) => answer !== null), 2_000);
+  cluster.change("create", "tags[]");
+  cluster.time.until(() => cluster.due.join() === "widen", 1_000);
+  const ids = cluster.running;
+  const entriesOn = (id: (typeof ids)[number]): number =>
+    cluster.replica(id).machine.readRows((rows) => progressIn(rows, 1).entries);
+  for (const id of ids) {
+    cluster.crash(id);
+    cluster.host(id).features = knownFeatures;
+    cluster.start(id);
+  }
+  cluster.time.until(() => ids.some((id) => entriesOn(id) > 0), 10_000);
+  cluster.crash(cluster.awaitLeader());
+  cluster.start(
+    must(
+      ids.find((id) => !cluster.running.includes(id)),
+      "a node is down",
+    ),
+  );
+  cluster.time.until(() => ids.every((id) => entriesOn(id) === omitted.length), 10_000);
+  cluster.awaitLeader();
+  cluster.finish();
+});
+
 test.run();

@@ -5,6 +5,8 @@ import * as assert from "uvu/assert";
 import type { WireQuery } from "../../../../client/wire/query.ts";
 import type { ReplicaAccess } from "../../../../server/api/access/replica-access.ts";
 import { port } from "../../../../server/domains/indexes/store/port.ts";
+import { index } from "../../../../server/raft/entry.ts";
+import type { Result } from "../../../../server/store/failure.ts";
 import { TestStore } from "../../test-store.ts";
 
 const bytesOf = (json: unknown) => Buffer.from(JSON.stringify(json));
@@ -78,45 +80,114 @@ test("the result of a job does not match if its kept id changes during the scan"
   assert.equal(await found(store, {}, indexes), ["null", ...ofUsers]);
 });
 
-test("a strict index serves a query only while it omits no key of the prefix", async () => {
-  const store = new TestStore();
-  store.set("ci/a", bytesOf({ n: 1, tags: ["x"] }));
-  store.set("ci/job/7.result", bytesOf({ n: 2, tags: ["x"] }));
-  await store.ports.indexes.create({ prefix: "ci/", fields: ["n"], flat: false, unique: true });
-  await store.ports.indexes.create({ prefix: "ci/", fields: ["tags[]"], flat: false });
-  const tagged = { where: { tags: { has: "x" } } };
-  assert.equal(await found(store, { where: { n: 2 } }), ["null", "ci/job/7.result"]);
-  assert.equal(await found(store, tagged), ["null", "ci/a", "ci/job/7.result"]);
+const [unique, ofTags] = [
+  { prefix: "ci/", fields: ["n"], flat: false, unique: true },
+  { prefix: "ci/", fields: ["tags[]"], flat: false },
+];
+const tagged = { where: { tags: { has: "x" } } };
+
+const putValue = (store: TestStore, key: string, n: number, more = {}) =>
+  store.put(key, bytesOf({ n, tags: ["x"], ...more }), {});
+
+const codeOf = (result: Result<object>) => (result.ok ? "ok" : result.code);
+
+/** The keys of users have different numbers. The result of a job has the number of the first key. */
+async function fill(store: TestStore): Promise<void> {
+  for (const [n, key] of ofUsers.entries()) await putValue(store, key, n);
+  const ttl = { ttlMs: 60_000 };
+  await store.put("ci/job/8.done", bytesOf({ attempt: 1, keepResultMs: 60_000, n: 0 }), ttl);
+  await store.put("ci/job/8.result", bytesOf({ n: 0, tags: ["x"] }), ttl);
+}
+
+async function createStrict(store: TestStore): Promise<void> {
+  for (const each of [unique, ofTags]) await store.ports.indexes.create(each);
+}
+
+/** A store of this version, with the strict indexes that 2.0.0 has built after `write`. */
+async function withOldIndexes(write: (held: TestStore) => Promise<unknown>): Promise<TestStore> {
+  const [held, store] = [new TestStore({ featuresOf: "2.0.0" }), new TestStore()];
+  await write(held);
+  await createStrict(held);
+  for (const row of held.rows.values()) store.plantRow(row);
+  for (let n = 0; n < 40; n++) store.set("other", bytesOf(n));
+  await store.ports.indexes.create(unique);
+  return store;
+}
+
+const strictStores: Record<string, () => Promise<TestStore>> = {
+  async "keys first"() {
+    const store = new TestStore();
+    await fill(store);
+    await createStrict(store);
+    return store;
+  },
+  async "indexes first"() {
+    const store = new TestStore();
+    await createStrict(store);
+    await fill(store);
+    return store;
+  },
+  "built by 2.0.0": () =>
+    withOldIndexes(async (held) => {
+      // The slices must pass these keys first.
+      const others = Array.from({ length: 2_100 }, (_, at) => `ci/a${at}`);
+      const row = {
+        value: bytesOf(1),
+        contentType: null,
+        revision: index(1),
+        createRevision: index(1),
+      };
+      for (const key of others) held.plantRow({ ...row, key });
+      await fill(held);
+    }),
+};
+
+for (const [name, make] of Object.entries(strictStores))
+  test(`a strict index has the keys of users whatever their names are: ${name}`, async () => {
+    const store = await make();
+    assert.equal(await found(store, tagged), ["tags[]", ...ofUsers]);
+    for (const [n, key] of ofUsers.entries()) {
+      assert.equal(await found(store, { where: { n } }), ["n", key]);
+      for (const other of ["ci/b", "ci/job/9.result"])
+        assert.is(codeOf(await putValue(store, other, n)), "duplicate");
+    }
+    // Without the value of a job, this stays a key.
+    const state = await putValue(store, "ci/due/00000000000002-b", 0, { attempt: 0 });
+    assert.is(codeOf(state), "duplicate");
+    await store.delete("ci/job/7.result");
+    assert.is(codeOf(await putValue(store, "ci/job/9.result", 3)), "ok");
+  });
+
+test("during a hold, a strict index omits such keys, and so serves no query", async () => {
+  const store = new TestStore({ featuresOf: "2.0.0" });
+  await fill(store);
+  await createStrict(store);
+  assert.equal(await found(store, tagged), ["null", ...ofUsers]);
   const [detail = ""] = await found(store, { ...tagged, scanMax: 1 });
-  assert.match(detail, /omits "ci\/job\/7.result".*rename/);
-
-  await store.delete("ci/job/7.result");
-  assert.equal(await found(store, tagged), ["tags[]", "ci/a"]);
-  let listings = 0;
-  const indexes = listening(store, () => listings++);
-  for (let n = 0; n < 3; n++) await found(store, { where: { n: 1 } }, indexes);
-  assert.is(listings, 1 + 3, "the node searches the keys once");
-
-  // A unique index accepts this key, because its value has no claim.
-  store.set("ci/job/9.done", bytesOf({}));
-  assert.equal(await found(store, { where: { n: null } }), ["null", "ci/job/9.done"]);
+  assert.match(detail, "kv index list");
+  assert.is(codeOf(await putValue(store, "ci/job/9.result", 9)), "conflict");
 });
 
-test("the first query through a strict index does not wait for all keys of a large prefix", async () => {
-  const store = new TestStore();
-  await store.ports.indexes.create({ prefix: "ci/", fields: ["n"], flat: false, unique: true });
-  store.set("ci/a", bytesOf({ n: 1 }));
-  const read: ReplicaAccess["read"] = async (query, options) => {
-    const result = await store.access.read(query, options);
-    if (query.type !== "list" || !query.keysOnly || !result.ok) return result;
-    // The prefix seems to have further keys, for 12 slices.
-    if (++slices > 12) return result;
-    return { ...result, answer: { ...result.answer, more: true, last: "ci/a" } } as typeof result;
+test("a duplicate that 2.0.0 has omitted blocks its index, which still guards and lists the other keys", async () => {
+  const [key, holder] = ["ci/job/7.result", "ci/a"];
+  const store = await withOldIndexes(async (held) => {
+    for (const each of [key, holder]) await putValue(held, each, 1);
+  });
+  const { indexes } = store.ports;
+  const stateOf = async () => {
+    const status = await indexes.status(unique);
+    return status.ok && [status.state, status.blocked];
   };
-  let slices = 0;
-  const indexes = port.create({ ...store.access, read });
-  assert.equal(await found(store, { where: { n: 1 } }, indexes), ["n", "ci/a"]);
-  assert.ok(slices <= 8, `${slices} slices`);
+  assert.equal(await stateOf(), ["blocked", { key, holder }]);
+  assert.equal(await found(store, { where: { n: 1 } }), ["null", holder, key]);
+  const listed = await indexes.rows({ ...unique, equals: [1] }, { limit: 9 });
+  assert.equal(listed.ok && listed.rows.map((row) => row.key), [holder]);
+  assert.is(codeOf(await putValue(store, "ci/b", 1)), "duplicate");
+  await store.delete(holder);
+  // This store runs the slices after each command for an index.
+  await indexes.create(ofTags);
+  assert.equal(await stateOf(), ["ready", undefined]);
+  assert.equal(await found(store, { where: { n: 1 } }), ["n", key]);
 });
 
 test.run();

@@ -47,6 +47,32 @@ testScene("jobs, results, limits and schedules are in no strict index", async (s
   await scene.ok("PUT", "/v1/kv/user/b", { email: "a@x" });
 });
 
+testScene("a result is no duplicate of a key that its transaction writes", async (scene) => {
+  await createIndexes(scene);
+  await scene.add("mail", plain, { id: "a", keepResult: "1h" });
+  const token = String((await scene.take("mail"))?.["token"]);
+  const put = { op: "put", key: "user/b", value: plain };
+  await scene.ok("POST", "/v1/txn", {
+    then: [{ op: "finishJob", queue: "mail", token, result: plain }, put],
+  });
+});
+
+testScene(
+  "the state of a job is no duplicate when a step or an import writes it",
+  async (scene) => {
+    await createIndexes(scene);
+    await scene.ok("PUT", "/v1/kv/user/a", { attempt: 1 });
+    await scene.add("mail", plain);
+    const token = String((await scene.take("mail"))?.["token"]);
+    const step = { op: "putStep", queue: "mail", token, kind: "step", name: "a" };
+    await scene.ok("POST", "/v1/txn", { then: [step, { op: "put", key: "user/b", value: plain }] });
+    const rows = { "mail/due/00000000000001-x": '{"attempt":1}', "mail/job/x": plain };
+    const then = Object.entries(rows).map(([key, text]) => ({ op: "put", key, value: text }));
+    await scene.ok("POST", "/v1/txn", { then });
+    assert.is((await scene.job("mail", "x"))?.["value"], plain);
+  },
+);
+
 testScene("a key that only looks like the value of a job is checked", async (scene) => {
   await createIndexes(scene);
   await scene.ok("PUT", "/v1/kv/firm/job/1", { email: "a@x" });

@@ -64,13 +64,19 @@ test("a nested key that the schema rejects fails a query, unless the query is fl
     assert.equal(await tasks.updateMany({ where, flat }, () => null), { count: 1 });
   }));
 
-test("a unique index rejects a put that it would omit, so the put is no phantom of a query", () =>
+test("a key with the name of a queue's data is no phantom of a query through a unique index", () =>
   withStore(async (kv) => {
     const seats = kv.typed(json(), "t/");
     await seats.index(["show", "seat"], { unique: true }).create();
     for (const key of ["q/job/7.result", "q/due/00000000000001-a", "q/due/_limit"]) {
-      const { message } = await kvErrorOf(seats.put(key, { show: "a" }));
-      assert.match(message, /use another key/, key);
+      let runs = 0;
+      const count = await kv.transact(async (tx) => {
+        const seen = await tx.count(seats, { where: { show: key } });
+        if (runs++ === 0) await seats.put(key, { show: key });
+        tx.put(kv.typed(json(), "seen/"), "count", seen);
+        return seen;
+      });
+      assert.is(count, 1, key);
     }
   }));
 

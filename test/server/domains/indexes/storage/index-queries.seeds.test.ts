@@ -128,6 +128,8 @@ function compareQuery(scene: Scene, fieldIndex: FieldIndex, random: Random, said
   return count;
 }
 
+const slicesOfPlain = indexSlices.filter((slice) => slice !== "widen");
+
 test("queries equal those of SQLite, and writes have the results of a store without indexes", () => {
   for (const seed of sharedNumbers(6, 1)) {
     withScene((scene, plain) => {
@@ -150,7 +152,7 @@ test("queries equal those of SQLite, and writes have the results of a store with
           lease = scene.store.applied.appliedIndex;
         }
         write(drawWrite(random, lease));
-        if (random.below(5) === 0) forIndex({ op: random.pick(indexSlices) });
+        if (random.below(5) === 0) forIndex({ op: random.pick(slicesOfPlain) });
         if (random.below(40) === 0)
           forIndex({
             op: random.pick(["create", "create", "drop"] as const),
