@@ -171,9 +171,12 @@ const sent = (epoch: number, seq: number) => onStream({ producer: { id: "p", epo
 const reusedId = (nth: number): string =>
   firstReusedId(stemOf("j"), String(nth).padStart(20, "0"), "taken");
 /** Adds a taken job with the id `j`, so that id stays free. */
-const reusing = (nth: number): TransactionOperation => ({
+const reusing = (
+  nth: number,
+  state = '{"attempt":1,"isTaken":true,"id":"j"}',
+): TransactionOperation => ({
   ...{ op: "putJob", queue: "q", token: jobToken(1, reusedId(nth)), contentType: null },
-  ...{ state: utf8('{"attempt":1,"isTaken":true,"id":"j"}'), value: none },
+  ...{ state: utf8(state), value: none },
 });
 const signalOf = (storedMs: number): TransactionOperation => ({
   ...{ op: "signalById", queue: "q", id: "j" },
@@ -205,7 +208,7 @@ const newestRejections: readonly (readonly TransactionOperation[])[] = [
   [onStream({ action: "restart", owner: "job:q/1/step", value: none }), onStream()],
   [onStream(), onStream({ keepMs: 1 })],
   [putOf("a", '{"tags":[{}]}')],
-  [...[1, 2].map(reusing), signalOf(0)],
+  [...[1, 2].map((nth) => reusing(nth)), signalOf(0)],
   [
     ...Array.from({ length: 65 }, (_, at) => reusing(at)),
     { op: "cancelById", queue: "q", id: "j", children: true, wallMs: 1, writable: null },
@@ -215,7 +218,16 @@ const newestRejections: readonly (readonly TransactionOperation[])[] = [
     putOf(pageKey("q", reusedId(1), 0), childrenLine),
     { op: "cancelById", queue: "q", id: "j", children: true, wallMs: 1, writable: ["q/"] },
   ],
+  [
+    reusing(1),
+    putOf(
+      pageKey("q", reusedId(1), 0),
+      childrenLine.replace('"c"', Array(10_001).fill('"c"').join()),
+    ),
+    { op: "cancelById", queue: "q", id: "j", children: true, wallMs: 1, writable: ["q/", "k/"] },
+  ],
   [reusing(1), putOf(pageKey("q", reusedId(1), 0), waitLine), signalOf(2)],
+  [reusing(1), reusing(2, '{"attempt":0}')],
 ];
 
 const onQueue = { op: "deleteRange", range: prefixRange("p/"), limit: null } as const;

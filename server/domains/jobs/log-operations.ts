@@ -2,6 +2,7 @@
 
 import type { Rejections } from "../../replica/requests/rejection-text.ts";
 import * as codec from "../../state/commands/codecs.ts";
+import { rejected } from "../../state/commands/failed.ts";
 import { keyBytesMax } from "../../state/commands/row.ts";
 import {
   addsNothing,
@@ -23,6 +24,7 @@ import {
 } from "./state/job-operations.ts";
 import { dueKey, duePrefix, jobValueKey, neverMs, valueKeyOfJob } from "./state/job-rows.ts";
 import { laterSignalBytesMax } from "./state/job-signals.ts";
+import { addsChildrenOfOrphan } from "./state/orphans.ts";
 import { appendStep } from "./state/step-records.ts";
 import { lostJobFailure, rightsOnJobs } from "./state/transaction-rule.ts";
 import { lostJob, unknownJob } from "./store/job-port.ts";
@@ -147,7 +149,9 @@ export const jobOperations: LogOperations<AnyJobOperation> = {
     ...onQueue,
     forms: [{ code: 34, fields: { ...ofJob, isSignal: flag, line: codec.value } }],
     run: (operation, { rows, revision, rules }) =>
-      appendStep(rows, operation, { revision, hasRecords: rules.jobs.hasRecords }),
+      addsChildrenOfOrphan(rows, operation)
+        ? rejected("jobLost", null)
+        : appendStep(rows, operation, { revision, hasRecords: rules.jobs.hasRecords }),
     mostBytes: ({ queue, token, line }) => keySize(dueKey(queue, token)) + line.byteLength,
     fitsInBatch: true,
     failsEarly: true,
@@ -202,6 +206,12 @@ export const jobRejections: Rejections<"jobs"> = {
     field: "id",
     text: () =>
       "a job of another group has this id; groups share the ids of their queue, so put the name of the group into the id",
+  },
+  borrowedId: {
+    code: 47,
+    field: "id",
+    text: () =>
+      "the id is made from a `uniqueId`, so this job could be taken for an unfinished job of the queue; put a prefix before it",
   },
   stepStored: {
     code: 14,

@@ -83,9 +83,17 @@ export const rejectionsById: Rejections<"jobsById"> = {
   },
   childrenForbidden: {
     code: 58,
+    failure: "forbidden",
     field: "children",
     text: (name) =>
-      `the token may not write the queue ${name}, in which the job has just added children; give it \`write\` on that queue, or set \`children\` to false`,
+      `the token may not write the queue ${name}, which has descendants of the job; give it \`write\` on that queue, or set \`children\` to false`,
+  },
+  treeTooLarge: {
+    code: 59,
+    failure: "too_large",
+    field: "children",
+    text: (_, max) =>
+      `a transaction can check the rights of its token on about ${max} descendants, and the job has more; cancel it outside a transaction, or use a token that may write all keys`,
   },
 };
 

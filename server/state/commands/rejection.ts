@@ -41,7 +41,13 @@ export interface StoredReason {
   /** From 0 to 127. It is unique among the reasons of all domains, and never changes. */
   readonly code: number;
   /** The failure code that the client gets. Default: `conflict`. */
-  readonly failure?: "bad_request" | "conflict" | "duplicate" | "too_large" | "not_found";
+  readonly failure?:
+    | "bad_request"
+    | "conflict"
+    | "duplicate"
+    | "too_large"
+    | "not_found"
+    | "forbidden";
   /** Stores the members that the domain adds to each rejection with this reason. */
   readonly details?: Codec<Partial<Rejection>>;
 }

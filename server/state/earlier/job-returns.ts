@@ -17,7 +17,17 @@ import type { Job } from "../../domains/jobs/state/job-record.ts";
 import type { RecordRules } from "../../domains/jobs/state/job-rules.ts";
 import { hasBegun } from "../../domains/jobs/state/job-state.ts";
 import type { Jobs } from "../../domains/jobs/state/job-access.ts";
-import { isDebounced } from "../../domains/jobs/state/reused-ids.ts";
+import { failedQueue } from "../../domains/jobs/state/job-rows.ts";
+import {
+  firstIdIn,
+  holdsId,
+  idAfter,
+  isDebounced,
+  isReused,
+  rangesOfStem,
+  reusedIdIn,
+  stemOfId,
+} from "../../domains/jobs/state/reused-ids.ts";
 
 /** A deferred job is due again in the entry after which all jobs of its id are deferred. The oldest job goes first. */
 class DeferredJobs implements DebounceUpkeep {
@@ -47,7 +57,18 @@ export const earlierRecordRules: RecordRules = {
   },
   isOutdated: () => false,
   jobOfOtherForm: () => null,
-  newestSibling: (_, jobs, { queue, id }) => jobs.find(queue, id),
+  idToAdd(rows, jobs, { queue, id, state }) {
+    if (!isReused(id, state)) return id;
+    const ofRecords = [queue, failedQueue(queue)].map((each) => {
+      const [first = ""] = jobs.idsWith(each, stemOfId(id));
+      return reusedIdIn(first);
+    });
+    const ofKeys = rangesOfStem(queue, id).map((range) => firstIdIn(rows, range));
+    const [newest] = [...ofRecords, ...ofKeys].flatMap((each) => each ?? []).sort();
+    if (newest === undefined) return id;
+    const holder = jobs.find(queue, newest);
+    return holder !== null && holdsId(holder) ? holder.id : idAfter(newest, id);
+  },
   dropEarlierProgress: () => {},
   debounceUpkeep: () => new DeferredJobs(),
   reopensOutputs: false,

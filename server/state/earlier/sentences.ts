@@ -11,7 +11,8 @@ import { rejectionCode, type Rejection } from "../commands/rejection.ts";
 export function withSentence(result: CommandResult): CommandResult {
   if (result.op !== "failed" || "sentence" in result.why) return result;
   const code = rejectionCode(result.why.reason);
-  assert(code !== "duplicate" && code !== "bad_request", "a strict index needs the baseline");
+  const isEarlier = code !== "duplicate" && code !== "bad_request" && code !== "forbidden";
+  assert(isEarlier, "the reasons with these codes need the baseline");
   return { ...result, why: { code, sentence: releasedSentence(result.why) } };
 }
 

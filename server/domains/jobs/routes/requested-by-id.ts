@@ -4,7 +4,6 @@ import { Buffer } from "node:buffer";
 import * as v from "valibot";
 import { stepsBytesMax, stepValueBytesMax } from "../../../../client/wire/step-records.ts";
 import { objectValues } from "../../../api/operations/input.ts";
-import type { Reach } from "../../../api/operations/operation.ts";
 import type {
   RequestedOperation,
   RequestedTransaction,
@@ -16,10 +15,7 @@ import { endReading, Fields } from "../../../store/format/json-fields.ts";
 import { parseRequestJson } from "../../../store/format/request-json.ts";
 import type { CancelById } from "../state/jobs-by-id.ts";
 import { lineOf } from "../state/step-pages.ts";
-import { checkRights, hasSteps } from "../store/child-cancelling.ts";
 import { jobIdField } from "../store/job-fields.ts";
-import { findJobsToCancel } from "../store/named-jobs.ts";
-import { accessTo } from "../store/queue-access.ts";
 import { readQueue } from "../store/requested-jobs.ts";
 import { stepNameField, valueProblem } from "../store/step-fields.ts";
 import { valueJsonIn } from "./signal-value.ts";
@@ -131,25 +127,11 @@ export const withOperationsById = (
 export const namesJobs = ({ then, otherwise }: RequestedTransaction): boolean =>
   [then, otherwise].some((side) => side.some((each) => isSignal(each) || isCancel(each)));
 
-/** The commit checks only the children of the job, so this walk checks the right on the queues of all descendants. */
-async function rightsProblem({ queue, id }: RequestedCancel, reach: Reach) {
-  const access = accessTo(queue, reach);
-  const found = await findJobsToCancel(access, id);
-  if ("ok" in found) return found;
-  const queues = new Set<string>();
-  for (const { token } of found.jobs.filter((job) => job.place !== "done").filter(hasSteps)) {
-    const failure = await checkRights(access, token, { queues });
-    if (failure !== null) return failure;
-  }
-  return null;
-}
-
-/** Checks the values of the signals, and the rights of the cancellations. `prefix` leads to the transaction within the body. */
-export async function checkedById(
+/** Checks the values of the signals. `prefix` leads to the transaction within the body. */
+export function checkedById(
   sent: RequestedTransaction,
-  reach: Reach,
   prefix: string,
-): Promise<RequestedTransaction | Failure> {
+): RequestedTransaction | Failure {
   const sides = { then: [...sent.then], else: [...sent.otherwise] };
   for (const [name, side] of Object.entries(sides))
     for (const [at, each] of side.entries()) {
@@ -159,12 +141,5 @@ export async function checkedById(
       if (value === null) return notApplied(badRequest(detail, field));
       side[at] = { ...each, value };
     }
-  const parents = [...sent.then, ...sent.otherwise]
-    .filter(isCancel)
-    .filter(({ children }) => children !== false);
-  for (const each of parents) {
-    const problem = await rightsProblem(each, reach);
-    if (problem !== null) return notApplied(problem);
-  }
   return { ...sent, then: sides.then, otherwise: sides.else };
 }

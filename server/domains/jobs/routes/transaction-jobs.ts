@@ -51,7 +51,7 @@ export const jobTranslation: Translation = {
     const forms = all.map((sent) => withPutsOfJobs(sent, context));
     for (const [at, sent] of forms.entries()) {
       if (!namesJobs(sent)) continue;
-      const checked = await checkedById(sent, { port, node }, pathOf(at));
+      const checked = checkedById(sent, pathOf(at));
       if ("ok" in checked) return checked;
       const rights = await port.jobs.writable();
       if (!rights.ok) return notApplied(rights);

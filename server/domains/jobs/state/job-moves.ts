@@ -70,7 +70,7 @@ import {
 } from "./job-state.ts";
 import { jobsIn } from "./job-access.ts";
 import { deferReport } from "./late-ends.ts";
-import { hasIdUntil, holdsIdOf, idToAdd, isDebounced, stemOfId } from "./reused-ids.ts";
+import { clashesWithUniqueId, hasIdUntil, holdsIdOf, isDebounced, stemOfId } from "./reused-ids.ts";
 import { appendLine, endOfPages, lineOf, removePages, StepPages } from "./step-pages.ts";
 import { endWithResult, reportToParent } from "./step-records.ts";
 import { isLeased, revokeEndedLeases } from "./taken-jobs.ts";
@@ -162,7 +162,7 @@ function putJob(
     const added = { queue, id, state: jobStateIn(stateBytes) };
     const other = rules.jobOfOtherForm(jobs, added);
     const holder = other !== null && holdsIdOf(other, added) ? other : null;
-    id = idToAdd(rows, jobs, { queue, id, state: stateBytes }, rules);
+    id = rules.idToAdd(rows, jobs, { queue, id, state: stateBytes });
     const isTaken = isIdTaken(rows, queue, id);
     const inTheWay = rules.hasParts ? keyInTheWayOf(rows, { ...added, id }, isTaken) : null;
     if (inTheWay !== null) return rejected("keyInTheWay", inTheWay);
@@ -179,6 +179,7 @@ function putJob(
       const token = tokenOf({ ...asked, id: isTaken ? id : (holder?.id ?? id) });
       return { op, token, isAdded: false };
     }
+    if (rules.hasParts && clashesWithUniqueId(jobs, added)) return rejected("borrowedId", null);
     if (other !== null && isDebounced(other))
       stateBytes = jobStateBytes({ ...added.state, id: other.state.id });
     inheritSignals({ rows, revision }, queue, id);

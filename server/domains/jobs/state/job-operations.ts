@@ -22,6 +22,7 @@ declare module "../../../state/commands/rejection.ts" {
       | "stepsFull"
       | "groupClosed"
       | "idOfOtherGroup"
+      | "borrowedId"
       | "queueInRange"
       | "queueIsMoving"
       | "stepsInUse"

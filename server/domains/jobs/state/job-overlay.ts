@@ -61,15 +61,16 @@ export class JobOverlay implements Jobs {
     return this.#unlessDeleted(job) === job;
   }
 
-  /** Returns all matching ids that this overlay has added or moved, but only the first matching id of the unchanged jobs. */
-  idsWith(queue: string, prefix: string): string[] {
+  /** Returns all matching ids that this overlay has added or moved, but only the first `count` matching ids of the unchanged jobs. */
+  idsWith(queue: string, prefix: string, count = 1): string[] {
     const start = recordKeyOf(queue, prefix);
     const ids = [...this.#jobs].flatMap(([key, job]) =>
       job && key.startsWith(start) ? job.id : [],
     );
-    for (const id of this.#base.idsWith(queue, prefix))
-      if (!this.#jobs.has(recordKeyOf(queue, id)) && this.has(queue, id))
-        return [...ids, id].sort();
+    const end = ids.length + count;
+    for (const id of this.#base.idsWith(queue, prefix, count))
+      if (!this.#jobs.has(recordKeyOf(queue, id)) && this.has(queue, id) && ids.push(id) === end)
+        break;
     return ids.sort();
   }
 

@@ -10,7 +10,7 @@ import {
 } from "./debounced-jobs.ts";
 import { JobKeys, type JobEntry } from "./job-keys.ts";
 import { jobWithToken, runJobOperation, type JobScope } from "./job-moves.ts";
-import { jobOfOtherForm, newestSibling } from "./reused-ids.ts";
+import { idToAdd, jobOfOtherForm } from "./reused-ids.ts";
 import type { EntryLayer, OpenLayer } from "../../../state/keys/execute.ts";
 import type { Command } from "../../../state/commands/command.ts";
 import { mayCollide } from "./key-collisions.ts";
@@ -36,7 +36,7 @@ export interface RecordRules {
   readonly defer: typeof defer;
   readonly isOutdated: typeof isOutdated;
   readonly jobOfOtherForm: typeof jobOfOtherForm;
-  readonly newestSibling: typeof newestSibling;
+  readonly idToAdd: typeof idToAdd;
   readonly dropEarlierProgress: typeof dropEarlierProgress;
   readonly debounceUpkeep: () => DebounceUpkeep;
   /** A failed job keeps the list of its outputs, and a retry opens them again. */
@@ -58,7 +58,7 @@ export const recordRules: RecordRules = {
   defer,
   isOutdated,
   jobOfOtherForm,
-  newestSibling,
+  idToAdd,
   dropEarlierProgress,
   debounceUpkeep: () => new DebouncedJobs(),
   reopensOutputs: true,

@@ -16,7 +16,7 @@ import { failedQueue } from "./job-rows.ts";
 import { addSignal, laterSignalBytesMax } from "./job-signals.ts";
 import {
   cancelJobNow,
-  forbiddenQueueOf,
+  checkDescendants,
   orphanChildren,
   type WritablePrefixes,
 } from "./orphans.ts";
@@ -34,7 +34,12 @@ declare module "../../../state/commands/transaction.ts" {
 
 declare module "../../../state/commands/rejection.ts" {
   interface RejectionReasons {
-    readonly jobsById: "severalJobs" | "tooManyJobs" | "waitOver" | "childrenForbidden";
+    readonly jobsById:
+      | "severalJobs"
+      | "tooManyJobs"
+      | "waitOver"
+      | "childrenForbidden"
+      | "treeTooLarge";
   }
 }
 
@@ -59,7 +64,7 @@ export interface CancelById extends NamedJobs {
   readonly children: boolean;
   /** The time of day, as the node that has got the request knows it. */
   readonly wallMs: number;
-  /** Only descendants below these prefixes are cancelled. */
+  /** The operation fails if a descendant is beyond these prefixes. */
   readonly writable: WritablePrefixes;
 }
 
@@ -142,9 +147,9 @@ export function cancelById(
   if (queued.length > cancelledMax) return rejected("tooManyJobs", null, cancelledMax);
   const failed = queued.length > 0 ? [] : jobsWithId(rows, { queue: failedQueue(queue), id }, 1);
   const jobs = [...queued, ...failed.slice(0, failed[0]?.id === idInKeys(id) ? 2 : 1)];
-  for (const job of children && writable !== null ? jobs : []) {
-    const forbidden = forbiddenQueueOf(new StepPages(rows, queue, job.id), writable);
-    if (forbidden !== undefined) return rejected("childrenForbidden", forbidden);
+  for (const job of jobs) {
+    const problem = children && writable && checkDescendants(run, { queue, id: job.id }, writable);
+    if (problem) return problem;
   }
   for (const job of jobs) {
     if (children)

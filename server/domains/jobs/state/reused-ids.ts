@@ -8,16 +8,19 @@
  * The *stem* is a hash of the program's id. The state machine counts NUMBER down, so the first key with the stem belongs to the
  * newest job. Only that job can hold the id. No further row is needed, so none can be left behind. A NUMBER is
  * used again after its job is gone, and in other clusters. So the node adds UNIQUE, which it makes like the id of a plain job.
+ *
+ * A program may *borrow* such an id, which it sees as `uniqueId`, for a job without `idUntil`. That job has the stem too. It is only
+ * added while the stem has no unfinished job with `idUntil`, so it never passes for a newer one. Only 2.0.0 and imports break that rule.
  */
 
 import { createHash } from "node:crypto";
 import type { JobOptionTable } from "../../../../client/wire/job-options.ts";
-import { failedQueue, jobValueKey } from "./job-rows.ts";
+import { failedQueue, jobDoneKey, jobValueKey } from "./job-rows.ts";
 import { prefixRange, type KeyRange } from "../../../state/commands/key-range.ts";
-import { recordKeyOf, type Job } from "./job-record.ts";
+import type { Job } from "./job-record.ts";
 import { hasBegun, jobStateIn } from "./job-state.ts";
 import type { JobReader } from "./stored-jobs.ts";
-import { firstKeysIn, ScanEffort, type RowReader } from "../../../state/rows/rows.ts";
+import { ScanEffort, type RowReader } from "../../../state/rows/rows.ts";
 
 export type IdUntil = JobOptionTable["idUntil"]["choices"][number];
 
@@ -92,20 +95,36 @@ export function idAfter(newest: string, id: string): string {
 /** Maximum number of jobs of one id that a search looks at. */
 export const siblingsMax = 64;
 
-/** The newest job with `idUntil` in the queue, if `newest` is the first id with its stem. A program may choose a plain id with the stem. */
-export function newestSibling(
-  rows: RowReader,
+/** The newest job with `idUntil` among the first `count` jobs of the queue that have the stem. */
+function newestSibling(
   jobs: JobReader,
-  { queue, id: newest }: Pick<Job, "queue" | "id">,
+  queue: string,
+  stem: string,
+  count = siblingsMax,
 ): Job | null {
-  const first = jobs.find(queue, newest);
-  if (first === null || hasIdUntil(first)) return first;
-  const stem = stemOfId(newest);
-  // The rows lack the changes of this transaction, and the table may list only one unchanged job.
-  const keys = firstKeysIn(rows, prefixRange(recordKeyOf(queue, stem)), siblingsMax);
-  const listed = Iterator.from(jobs.idsWith(queue, stem)).take(siblingsMax);
-  const ids = [...keys.flatMap((key) => reusedIdIn(key) ?? []), ...listed].sort();
-  return ids.flatMap((id) => jobs.find(queue, id) ?? []).find(hasIdUntil) ?? null;
+  let seen = 0;
+  for (const id of jobs.idsWith(queue, stem, count)) {
+    const job = jobs.find(queue, id);
+    if (job !== null && hasIdUntil(job)) return job;
+    if (++seen === count) break;
+  }
+  return null;
+}
+
+/** The first id with a number among the jobs of a stem, and among their keys. A borrowed id may have a suffix. */
+function firstIdsOf(rows: RowReader, jobs: JobReader, queue: string, stem: string): string[] {
+  const idAt = jobValueKey(queue, "").length;
+  const keys = rows.scan(prefixRange(jobValueKey(queue, stem)), keysOnly());
+  const ofKeys = Iterator.from(keys).map(({ key }) => key.slice(idAt).replace(/\..*/s, ""));
+  return [Iterator.from(jobs.idsWith(queue, stem)), ofKeys].flatMap(
+    (ids) => ids.take(siblingsMax).find((id) => idForm.test(id.slice(0, idLength))) ?? [],
+  );
+}
+
+function isBorrowed(rows: RowReader, jobs: JobReader, queue: string, id: string): boolean {
+  const job = jobs.find(queue, id) ?? jobs.find(failedQueue(queue), id);
+  const state = job?.stateBytes ?? rows.get(jobDoneKey(queue, id))?.value;
+  return state !== undefined && !isReused(id, state);
 }
 
 /** The id in the keys with which a job is added. If another job holds the program's id, it is the id of that job, so `putJob` adds nothing. */
@@ -113,21 +132,40 @@ export function idToAdd(
   rows: RowReader,
   jobs: JobReader,
   { queue, id, state }: { readonly queue: string; readonly id: string; readonly state: Uint8Array },
-  rules: { readonly newestSibling: typeof newestSibling },
 ): string {
   if (!isReused(id, state)) return id;
-  const ofRecords = [queue, failedQueue(queue)].map((each) => {
-    const [first = ""] = jobs.idsWith(each, id.slice(0, stemLength));
-    return reusedIdIn(first);
-  });
-  const ofKeys = rangesOfStem(queue, id).map((range) => firstIdIn(rows, range));
-  const [newest] = [...ofRecords, ...ofKeys].flatMap((each) => each ?? []).sort();
+  const stem = stemOfId(id);
+  const [newest] = [queue, failedQueue(queue)]
+    .flatMap((each) => firstIdsOf(rows, jobs, each, stem))
+    .sort();
   if (newest === undefined) return id;
-  const holder = rules.newestSibling(rows, jobs, { queue, id: newest });
-  return holder !== null && holdsId(holder) ? holder.id : idAfter(newest, id);
+  const queued = newestSibling(jobs, queue, stem);
+  const isHeld =
+    queued !== null &&
+    holdsId(queued) &&
+    (queued.id === newest || isBorrowed(rows, jobs, queue, newest));
+  return isHeld ? queued.id : idAfter(newest, id);
 }
 
-const holdsId = ({ id, state }: Pick<Job, "id" | "state">): boolean =>
+/**
+ * Whether a new job and an unfinished one could be taken for each other, because one of them has a borrowed id. That includes one
+ * borrowed id with and without `idUntil`: a plain job with `id` in its state would pass for a job with `idUntil`.
+ */
+export function clashesWithUniqueId(jobs: JobReader, added: JobOfId): boolean {
+  const { queue, id, state } = added;
+  if (!id.startsWith(stemStart) || id[stemLength - 1] !== "-") return false;
+  if (hasIdUntil(added)) {
+    const plain = state.id !== undefined && idForm.test(state.id) && jobs.find(queue, state.id);
+    return Boolean(plain && !hasIdUntil(plain));
+  }
+  const hasJob = (place: string, stem: string) => newestSibling(jobs, place, stem, 1) !== null;
+  return (
+    [queue, failedQueue(queue)].some((each) => hasJob(each, id.slice(0, stemLength))) ||
+    (idForm.test(id) && hasJob(queue, stemOf(id)))
+  );
+}
+
+export const holdsId = ({ id, state }: Pick<Job, "id" | "state">): boolean =>
   id.endsWith("e") || !hasBegun(state);
 
 type JobOfId = Pick<Job, "queue" | "id" | "state">;
@@ -149,18 +187,17 @@ export function jobOfOtherForm(jobs: JobReader, job: JobOfId): Job | null {
   const { queue, id, state } = job;
   if (hasIdUntil(job)) return plainJobOf(jobs, queue, state.id ?? id);
   if (!isOfProgram(job) || !jobs.mayHaveStems(queue) || idForm.test(id)) return null;
-  const [newest] = jobs.idsWith(queue, stemOf(state.id ?? id));
-  const other = newest === undefined ? null : jobs.find(queue, newest);
-  return other?.state.id === undefined ? null : other;
+  return newestSibling(jobs, queue, stemOf(state.id ?? id));
 }
 
 /** The one `idUntil` counts for both jobs, so a deployment that adds or removes the option neither doubles nor drops work. */
 export const holdsIdOf = (other: Job, added: JobOfId): boolean =>
   holdsId({ id: (hasIdUntil(added) ? added : other).id, state: other.state });
 
+/** With an effort, the table remembers where the deleted rows are. */
+const keysOnly = () => ({ reverse: false, keysOnly: true, effort: new ScanEffort(Infinity) });
+
 export function firstIdIn(rows: RowReader, range: KeyRange): string | null {
-  // With an effort, the table remembers where the deleted rows are.
-  const options = { reverse: false, keysOnly: true, effort: new ScanEffort(Infinity) };
-  for (const { key } of rows.scan(range, options)) return reusedIdIn(key);
+  for (const { key } of rows.scan(range, keysOnly())) return reusedIdIn(key);
   return null;
 }

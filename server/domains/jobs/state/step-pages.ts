@@ -29,6 +29,10 @@ const signalKind = Buffer.from(`${kindField}signal"`);
 /** Only a record of children has this field. */
 const idsField = ',"ids":[';
 
+/** Whether these lines have a record of children. A value is a JSON string, so its quotes are escaped. */
+export const hasIdsOfChildren = ({ buffer, byteOffset, byteLength }: Uint8Array): boolean =>
+  Buffer.from(buffer, byteOffset, byteLength).includes(idsField);
+
 const pageSuffixes: string[] = [];
 
 export const pageKey = (queue: string, id: string, number: number): string =>
@@ -138,7 +142,7 @@ export class StepPages {
   }
 
   get namesChildren(): boolean {
-    return this.#pages.some((page) => page.includes(idsField));
+    return this.#pages.some(hasIdsOfChildren);
   }
 
   get lineCount(): number {

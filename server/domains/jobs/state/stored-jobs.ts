@@ -31,8 +31,8 @@ export interface JobReader {
   withToken(queue: string, token: string): Job | null;
   /** Whether a job, or a plain key in the place of its value, has the id. */
   has(queue: string, id: string): boolean;
-  /** The ids that begin with `prefix`, in their order. */
-  idsWith(queue: string, prefix: string): Iterable<string>;
+  /** The ids that begin with `prefix`, in their order. The list may end after `count` of them. Default: 1. */
+  idsWith(queue: string, prefix: string, count?: number): Iterable<string>;
   /** False if the queue has no job with `idUntil`. */
   mayHaveStems(queue: string): boolean;
   /** The first `count` tokens of a range. */

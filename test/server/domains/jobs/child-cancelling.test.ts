@@ -2,6 +2,8 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { must } from "../../../../server/base/assert.ts";
+import { lineOf } from "../../../../server/domains/jobs/state/step-pages.ts";
 import { transactionOf } from "../../../../server/state/commands/transaction.ts";
 import { JobScene } from "./job-scene.ts";
 
@@ -49,6 +51,8 @@ for (const state of ["taken", "failed"])
     );
   });
 
+type Action = () => Promise<unknown>;
+
 /** `j` of `q` has children in `kids`. The token may write only names with `q/` and `kids`. */
 async function sceneWithToken() {
   const scene = new JobScene();
@@ -60,12 +64,14 @@ async function sceneWithToken() {
     return { authorization: `Bearer ${made.ok ? made.text : ""}` };
   };
   const [all, own] = [await headersFor("all", [""]), await headersFor("own", ["q/", "kids"])];
-  /** `meanwhile` runs between the check of the rights and the commit. */
-  const cancel = async (meanwhile: () => Promise<unknown>, headers = own) => {
+  /** `meanwhile` runs just before the commit, and `afterwards` between the commit and its slices. */
+  const cancel = async (meanwhile: Action, headers = own, afterwards?: Action) => {
     const transact = scene.store.transact.bind(scene.store);
     scene.store.transact = async (sent, options) => {
       if (sent.then[0]?.op === "cancelById") await meanwhile();
-      return transact(sent, options);
+      const done = await transact(sent, options);
+      if (sent.then[0]?.op === "cancelById") await afterwards?.();
+      return done;
     };
     const then = [{ op: "cancelJob", queue: "q", id: "j" }];
     const { json } = await scene.ask("POST", "/v1/txn", { then }, headers);
@@ -77,7 +83,7 @@ async function sceneWithToken() {
     const body = childrenBody(queue, queue === "q" ? ofParent : ofChild, childQueue);
     return scene.ok("POST", "/v1/txn", body, all);
   };
-  return { scene, all, cancel, addBelow };
+  return { scene, all, own, ofChild, cancel, addBelow };
 }
 
 test("a transaction is rejected if the parent has just got children beyond the token", async () => {
@@ -87,13 +93,54 @@ test("a transaction is rejected if the parent has just got children beyond the t
   assert.match(detail, /may not write the queue "other"/);
 });
 
-test("the slices cancel later descendants only where the token may write", async () => {
+test("a transaction is rejected if a child has just got children beyond the token", async () => {
+  const { cancel, addBelow } = await sceneWithToken();
+  const { detail, left } = await cancel(() => addBelow("kids", "other"));
+  assert.equal(left, ["kids", "other", "q"]);
+  assert.match(detail, /may not write the queue "other"/);
+});
+
+test("the slices cancel later descendants where the token may write", async () => {
   const { cancel, addBelow } = await sceneWithToken();
   const { left } = await cancel(async () => {
-    for (const childQueue of ["other", "kids2"]) await addBelow("kids", childQueue);
+    await addBelow("kids", "kids2");
     await addBelow("q", "kids3");
   });
-  assert.equal(left, ["other"]);
+  assert.equal(left, []);
+});
+
+test("after the commit, no descendant adds children, but a job of another tree does", async () => {
+  const { scene, all, own, ofChild, cancel, addBelow } = await sceneWithToken();
+  await addBelow("kids", "kids2");
+  await scene.ok("POST", "other", { value: "v" }, all);
+  const take = async (queue: string) =>
+    ((await scene.ok("POST", `${queue}/take`, {}, all))["job"] as { token: string }).token;
+  await scene.ok("POST", "/v1/txn", childrenBody("other", await take("other"), "kids3"), all);
+  const tokens = { kids: ofChild, kids2: await take("kids2"), kids3: await take("kids3") };
+  const statuses: number[] = [];
+  const addLate = async () => {
+    for (const [queue, token] of Object.entries(tokens)) {
+      const body = childrenBody(queue, token, `late_${queue}`);
+      statuses.push((await scene.ask("POST", "/v1/txn", body, all)).status);
+    }
+  };
+  const { left } = await cancel(async () => {}, own, addLate);
+  assert.equal(left, ["kids3", "late_kids3", "other"]);
+  assert.equal(statuses, [409, 409, 200]);
+});
+
+test("a tree that is too large for one check needs a token for all keys", async () => {
+  const { scene, all, cancel } = await sceneWithToken();
+  const ids = Array.from({ length: 10_001 }, (_, at) => `c${at}`);
+  const line = lineOf({ kind: "children", name: "many", at: 0, queue: "kids", link: "l", ids });
+  scene.store.plantRow({
+    ...must(scene.store.rows.get("\0part/q/job/j.steps000"), "the parent has steps"),
+    value: line,
+  });
+  const { detail, left } = await cancel(async () => {});
+  assert.equal(left, ["kids", "q"]);
+  assert.match(detail, "cancel it outside a transaction");
+  assert.not.ok((await cancel(async () => {}, all)).left.includes("q"));
 });
 
 test("a token for all keys cancels later children, and ended children need no right", async () => {

@@ -103,6 +103,25 @@ test("no refusal tells whether a job exists", async () => {
   }
 });
 
+test("a token reads a part only with the right on its address", async () => {
+  const scene = new JobScene();
+  await scene.add("q", "v", { id: "a", keepResult: "1h" });
+  const token = String((await scene.take("q"))?.["token"]);
+  await scene.ok("POST", "/v1/txn", {
+    then: [{ op: "finishJob", queue: "q", token, result: "{}" }],
+  });
+  const paths = ["/q/job/a.result", "?prefix=q/job/a.", "?prefix=q/&jobs=true"];
+  const ofHidden = ["/%00part/q/job/a.result", "?prefix=%00part/"];
+  for (const [nth, prefix] of ["q2/", "q/"].entries()) {
+    const made = await scene.store.tokens.create({ name: `t${nth}`, rights: { read: [prefix] } });
+    const headers = { authorization: `Bearer ${made.ok ? made.text : ""}` };
+    const statusOf = async (path: string) =>
+      (await scene.ask("GET", `/v1/kv${path}`, undefined, headers)).status;
+    for (const path of paths) assert.is(await statusOf(path), prefix === "q/" ? 200 : 403, path);
+    for (const path of ofHidden) assert.is(await statusOf(path), 400, path);
+  }
+});
+
 story("a prefix leaves the failed jobs of a queue outside it", async ({ kv }) => {
   for (const name of ["t/acme", "t/acme/failed", "t/acme/mail"]) {
     if (!name.endsWith("failed")) await kv.jobs(name).add("first");

@@ -3,7 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { progressType } from "../../../../client/wire/job-progress.ts";
-import { JobScene, testScene, type JobJson } from "./job-scene.ts";
+import { JobScene, testScene, upgraded, type JobJson } from "./job-scene.ts";
 
 type Until = "taken" | "ended" | undefined;
 
@@ -205,5 +205,81 @@ testScene("an id means the job that has ended last, with or without idUntil", as
   await failNext(scene);
   assert.is((await scene.job("q", "page"))?.["value"], "newest");
 });
+
+/** Returns the `uniqueId` of a job of `page` that has left nothing. */
+async function earlierUniqueId(scene: JobScene, idUntil: Until): Promise<string> {
+  const { uniqueId } = await add(scene, "first", idUntil);
+  await values(scene);
+  return String(uniqueId);
+}
+
+async function rejectsAdd(scene: JobScene, id: string, idUntil: Until): Promise<void> {
+  const before = [...scene.keys.keys()];
+  const { json } = await scene.ask("POST", "q", { value: "v", id, idUntil });
+  assert.equal([json["code"], json["field"], [...scene.keys.keys()]], ["conflict", "id", before]);
+  assert.match(String(json["detail"]), "put a prefix before it");
+}
+
+for (const idUntil of ["taken", "ended"] as const) {
+  testScene(`a uniqueId is no id while its id has a job with ${idUntil}`, async (scene) => {
+    const earlier = await earlierUniqueId(scene, idUntil);
+    const { uniqueId } = await add(scene, "second", idUntil);
+    await rejectsAdd(scene, earlier, undefined);
+    assert.is((await add(scene, "duplicate", undefined, String(uniqueId)))["added"], false);
+    await failNext(scene);
+    await rejectsAdd(scene, earlier, undefined);
+    await scene.add("other", "v", { id: earlier });
+    await scene.add("q", "prefixed", { id: `after-${earlier}` });
+    await scene.ok("POST", "q/retry", {});
+    assert.equal(new Set(await values(scene)), new Set(["prefixed", "second"]));
+    await scene.add("q", "borrower", { id: earlier });
+  });
+
+  testScene(`a uniqueId is no id both with and without ${idUntil}`, async (scene) => {
+    const earlier = await earlierUniqueId(scene, idUntil);
+    for (const [first, second] of [
+      [idUntil, undefined],
+      [undefined, idUntil],
+    ]) {
+      await scene.add("q", "v", { id: earlier, idUntil: first, keepId: 0 });
+      await rejectsAdd(scene, earlier, second);
+      assert.is((await add(scene, "v", first, earlier))["added"], false);
+      assert.equal(await values(scene), ["v"]);
+    }
+  });
+
+  testScene(
+    `a job with ${idUntil} holds its id beside ids that begin like a uniqueId`,
+    async (scene) => {
+      const earlier = await earlierUniqueId(scene, idUntil);
+      for (const id of [`${earlier}-1`, earlier.slice(0, 36)])
+        await scene.add("q", "other", { id });
+      await values(scene);
+      await scene.add("q", "other", { id: `${earlier}-2` });
+      for (const isAdded of [true, false])
+        assert.is((await add(scene, "second", idUntil))["added"], isAdded);
+      await rejectsAdd(scene, `${earlier}-3`, undefined);
+    },
+  );
+
+  testScene(`a job with ${idUntil} can name the next job by its own uniqueId`, async (scene) => {
+    const { uniqueId } = await add(scene, "first", idUntil);
+    await scene.add("q", "next", { id: uniqueId, idUntil });
+    assert.equal(await values(scene), ["first", "next"]);
+  });
+
+  for (const place of ["queue", "failed", "done"])
+    test(`a job with ${idUntil} holds its id behind a uniqueId that 2.0.0 has taken as an id: ${place}`, async () => {
+      const scene = await upgraded(async (held) => {
+        const id = await earlierUniqueId(held, idUntil);
+        await held.add("q", "second", { id: "page", idUntil, delay: "1h" });
+        await held.add("q", "borrower", { id });
+        if (place === "failed") await failNext(held);
+        if (place === "done") await values(held);
+      });
+      for (const again of [idUntil, undefined])
+        assert.is((await add(scene, "third", again))["added"], false);
+    });
+}
 
 test.run();

@@ -134,18 +134,6 @@ for (const place of ["queue", "failed", "done"]) {
   });
 }
 
-story("a job holds its id behind a job whose id is an earlier `uniqueId`", async ({ kv }) => {
-  const jobs = kv.jobs("q");
-  await jobs.add("first", untilTaken);
-  const uniqueId = (await jobs.get("sync"))?.uniqueId ?? "";
-  await (await taken(jobs)).finish();
-  await jobs.add("second", untilTaken);
-  await jobs.add("other", { id: uniqueId });
-  assert.not((await jobs.add("third", untilTaken)).added);
-  assert.is((await jobs.get("sync"))?.id, "sync");
-  for (const value of ["third", "other"]) assert.is((await taken(jobs)).text(), value);
-});
-
 story("one transaction adds one job of an id", async ({ kv }) => {
   const addition = { op: "addJob", queue: "q", value: "", ...untilTaken } as const;
   let running: Job | undefined;

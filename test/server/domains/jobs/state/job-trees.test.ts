@@ -128,12 +128,9 @@ class Run {
     const expected: Job[] = [];
     for (let generation = children ? roots : []; generation.length > 0;) {
       const next = generation.flatMap((job) => before.childrenOf(job));
-      if (!next.every(isWritable)) {
-        assert.notEqual(generation, roots, "the commit has passed children beyond the token");
-        reached.add("a spared descendant");
-      }
-      if (generation !== roots && next.some(isWritable)) reached.add("a cancelled grandchild");
-      expected.push(...(generation = next.filter(isWritable)));
+      assert.ok(next.every(isWritable), "the commit has passed descendants beyond the token");
+      if (generation !== roots && next.length > 0) reached.add("a cancelled grandchild");
+      expected.push(...(generation = next));
     }
     for (let slices = 0; hasOrphans(this.#rows); slices++) {
       assert.ok(slices < 100, "the slices do not end");
@@ -152,7 +149,7 @@ function checkSignal({ id, line }: SignalById, after: Snapshot): void {
   reached.add("a signal");
 }
 
-test("an id reaches only its jobs, and the slices cancel exactly the writable descendants", () => {
+test("an id reaches only its jobs, and the slices cancel exactly the descendants", () => {
   for (const seed of seeds(8)) {
     try {
       new Run(seed).run(120);
@@ -160,7 +157,7 @@ test("an id reaches only its jobs, and the slices cancel exactly the writable de
       throw new Error(`seed ${seed}: ${String(cause)}`, { cause });
     }
   }
-  const wanted = ["a signal", "an erased child", "a cancelled grandchild", "a spared descendant"];
+  const wanted = ["a signal", "an erased child", "a cancelled grandchild"];
   const unreached = [...wanted, "childrenForbidden", "jobUnknown"].filter(
     (each) => !reached.has(each),
   );
