@@ -147,6 +147,10 @@ const bench: Record<string, Program> = {
     summary: "a queue with many idle workers, delayed jobs or groups, and its memory",
     command: ["node", "test/bench/jobs/costs.ts"],
   },
+  "idle-workers": {
+    summary: "from `add` to an idle worker's handler, and the cost of many idle workers",
+    command: ["node", "test/bench/jobs/idle-workers.ts"],
+  },
   "job-backlog": {
     summary: "a take, a get of a job and a scrape with a thousand and with a million waiting jobs",
     command: ["node", "test/bench/jobs/backlog.ts"],

@@ -6,7 +6,7 @@
  *   2. If the caller cannot wait any longer, the retries continue without the caller, and the client gives the jobs back.
  *   3. If the lease of a last attempt has ended meanwhile, so that the job has failed, the client moves it back to its queue.
  *
- * A header asks for a wait. It is no part of the fingerprint, so a retry omits it.
+ * A header asks for a wait. It is no part of the fingerprint, so a retry omits it. The request that accepts an offer (`offers.ts`) follows the same steps.
  */
 
 import type { Call, Reply } from "../requests/call.ts";
@@ -15,10 +15,11 @@ import { jsonOf, notOfNode } from "../requests/reply.ts";
 import { jsonPost } from "../requests/request-parts.ts";
 import { CallEffect } from "../values/call-effect.ts";
 import { isOutage } from "../values/error.ts";
-import { pause, quietPause, thisMoment } from "../values/time.ts";
+import { pause, quietPause, thisMoment, type Moment } from "../values/time.ts";
 import { stepsVersion } from "../wire/step-records.ts";
 import { gaveBack, heldJobOf, persistent, restoreFailed } from "./handover.ts";
 import { withKey, type HeldJob, type JobWriteCall, type TakingPort } from "./job-port.ts";
+import { acceptingCall, type JobOffer } from "./offers.ts";
 import { againMs, outlastOutages } from "./outages.ts";
 
 interface NextRequest extends Pick<HeldJob, "path" | "ttlMs"> {
@@ -26,6 +27,8 @@ interface NextRequest extends Pick<HeldJob, "path" | "ttlMs"> {
   readonly take: number;
   /** The time for which the node may hold the request if no job is due. Default: 0. */
   readonly waitMs?: number;
+  /** Set if the request accepts this offer. */
+  readonly offer?: JobOffer;
   /** Sends the request for the time of one call. */
   readonly send: (
     call: JobWriteCall & Pick<Call, "onDoubt" | "waitMs">,
@@ -44,10 +47,12 @@ interface NextResponse {
 }
 
 export async function requestNext(port: TakingPort, request: NextRequest): Promise<NextResponse> {
-  const { path, ttlMs, finish, take, waitMs = 0, send, signal } = request;
+  const { path, ttlMs, finish, take, waitMs = 0, offer, send, signal } = request;
   const endMs = Math.max(request.endMs, performance.now() + (port.doubtMs ?? 0));
   const from = thisMoment();
   const effect = new CallEffect();
+  // The wait for the offer may have taken a job.
+  if (offer) effect.mark();
   let hasDoubt = false;
   const onDoubt = (): void => {
     hasDoubt = true;
@@ -55,15 +60,18 @@ export async function requestNext(port: TakingPort, request: NextRequest): Promi
   };
   const json = jsonPost(`${path}/next`, { finish, take, ttl: `${ttlMs}ms` });
   const post = { ...json, headers: { ...json.headers, "KV-Steps": String(stepsVersion) } };
-  const plain = { ...withKey(post, port.newKey()), onDoubt };
+  const keyed = offer ? withKey(acceptingCall(request), offer.key) : withKey(post, port.newKey());
+  const plain = { ...keyed, onDoubt };
   const wait = waitMs > 0 && { "KV-Wait": `${waitMs}ms` };
   const ask = async (until: AbortSignal, call = plain): Promise<NextResponse> => {
     const reply = await effect.of(send(call, until));
-    const { finished, jobs, failed, waited } = jsonOf(reply);
+    const { finished, jobs, failed, waited, ageMs } = jsonOf(reply);
     if (!Array.isArray(jobs) || jobs.length > take) throw notOfNode("unknown");
     if (Array.isArray(failed))
       await Promise.all(failed.map((id) => restoreFailed(port, { path, ttlMs }, String(id))));
-    const held = jobs.map((job) => heldJobOf(job, { path, ttlMs, from }));
+    // The lease of an offered job has begun before this request.
+    const since = typeof ageMs === "number" ? momentBefore(from, ageMs) : from;
+    const held = jobs.map((job) => heldJobOf(job, { path, ttlMs, from: since }));
     return { finished, jobs: held, waited: waited === true };
   };
   for (let isFirst = true; ; isFirst = false) {
@@ -84,6 +92,11 @@ export async function requestNext(port: TakingPort, request: NextRequest): Promi
     }
   }
 }
+
+const momentBefore = ({ monotonicMs, wallMs }: Moment, ms: number): Moment => ({
+  monotonicMs: monotonicMs - ms,
+  wallMs: wallMs - ms,
+});
 
 /** Step 2. A program that has nothing else to do ends in a pause. */
 async function returnJobs(

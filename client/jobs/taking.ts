@@ -7,6 +7,7 @@
  *   3. If the caller has aborted during a claim, the job is given back, and the try does not count.
  *
  * A worker that has just had a job begins with a *held* claim, which waits briefly at the node. So its next job needs no further round trip.
+ * An idle worker waits for an *offer* in step 1 (`offers.ts`), so that step 2 overlaps with the add.
  */
 
 import { CallEffect } from "../values/call-effect.ts";
@@ -19,6 +20,7 @@ import { pause, thisMoment } from "../values/time.ts";
 import { gaveBack, heldJobOf, withFreshLease } from "./handover.ts";
 import type { HeldJob, TakingPort } from "./job-port.ts";
 import { requestNext } from "./next-request.ts";
+import type { JobOffer, JobOffers } from "./offers.ts";
 
 interface Taking {
   /** The path of the queue. */
@@ -31,6 +33,8 @@ interface Taking {
   readonly expectsJob?: boolean;
   /** The first claim is held. */
   readonly isHeld?: boolean;
+  /** Set if the wait may end with an offer. */
+  readonly offers?: JobOffers | undefined;
   /** Is called whenever the queue has no job to take. */
   readonly onNone?: () => void;
   /** Set if the call of the program takes many jobs. */
@@ -76,7 +80,7 @@ const markingLosses = (port: TakingPort, effect: CallEffect): TakingPort => ({
 });
 
 /** The reason for a claim. */
-type DueSign = "due" | "held" | undefined;
+type DueSign = "due" | "held" | JobOffer | undefined;
 
 function firstSign({ support }: TakingPort, { expectsJob, isHeld }: Taking): DueSign {
   if (expectsJob === true) return "due";
@@ -102,7 +106,11 @@ async function takeInTime(port: TakingPort, taking: Taking): Promise<HeldJob | u
     }
     const leftMs = endMs - performance.now();
     if (leftMs <= 0) return undefined;
-    sign = await waitInParts(leftMs, (part) => awaitDue(port, taking, part));
+    sign = await waitInParts(leftMs, (part) =>
+      taking.offers?.isOn === true
+        ? taking.offers.wait(taking, part)
+        : awaitDue(port, taking, part),
+    );
     if (sign === undefined) return undefined;
   }
 }
@@ -125,11 +133,13 @@ interface JobClaim {
 
 async function requestJob(
   port: TakingPort,
-  { path, ttlMs, signal, onNone }: Taking,
+  { path, ttlMs, signal, onNone, offers }: Taking,
   { sign, endMs }: JobClaim,
 ): Promise<HeldJob | undefined> {
+  const request = { path, ttlMs, finish: [], take: 1, send: port.claim, signal, endMs };
+  if (typeof sign === "object")
+    return offers?.accepted(requestNext(port, { ...request, offer: sign }));
   try {
-    const request = { path, ttlMs, finish: [], take: 1, send: port.claim, signal, endMs };
     const waitMs = sign === "held" ? Math.min(heldMsMax, Math.floor(heldLeasePart * ttlMs)) : 0;
     if (!port.support.isRefused) {
       const { jobs, waited } = await requestNext(port, { ...request, waitMs });

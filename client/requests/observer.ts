@@ -58,7 +58,7 @@ export function observed(send: Fetch, observer: Observer): Fetch {
 const names: readonly RegExp[] = [
   /(?<=^\/(?:v1\/(?:kv|unstorage|objects|followers)|deno)\/).+/,
   /(?<=^\/v1\/(?:leases|locks|elections|members|trace|jobs)\/)[^/]+/,
-  /(?<=^\/v1\/jobs\/[^/]+\/)(?!(?:take|due|add|next|back)$)[^/]+/,
+  /(?<=^\/v1\/jobs\/[^/]+\/)(?!(?:take|due|add|next|offer|back)$)[^/]+/,
   /(?<=^\/v1\/tokens\/)(?!self$)[^/]+/,
 ];
 

@@ -83,8 +83,8 @@ const bugs: readonly PlantedBug[] = [
     name: "a lost response uses up an attempt",
     aim: "turn-losses",
     file: "client/jobs/next-request.ts",
-    find: "...withKey(post, port.newKey())",
-    replace: "...post",
+    find: "withKey(post, port.newKey())",
+    replace: "post",
   },
   {
     name: "the retry of a held request does not look for its stored result",

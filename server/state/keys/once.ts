@@ -98,6 +98,11 @@ export function executeOnce<Inner>(
   return result;
 }
 
+const storedResults = new WeakSet<object>();
+
+/** Whether the result of an operation of a transaction is from an earlier entry with the same idempotency key. */
+export const wasStored = (result: object): boolean => storedResults.has(result);
+
 /** Whether `record` belongs to the request with this fingerprint, and still gives its result. */
 const isResultKept = (
   record: RequestRecord | null,
@@ -111,6 +116,7 @@ const isResultKept = (
 /** Returns a `LargeResult` if the result itself was deleted. */
 function storedResult(requests: RequestStore, { answer }: RequestRecord): CommandResult {
   const result = must(decodeResult(answer), "a stored result can be decoded");
+  if (result.op === "transaction") for (const each of result.results) storedResults.add(each);
   const large = result.op === "large" ? requests.at(result.number) : null;
   return large === null ? result : storedResult(requests, large);
 }

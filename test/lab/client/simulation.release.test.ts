@@ -84,7 +84,7 @@ test("jobs that are handed to waiting workers keep their order and their attempt
       ...["kill", "freeze", "lose", "silence"].map((fault) => `fault: ${fault}`),
       ...["a held request gets a job", "a held request gets no job"],
       ...["a worker freezes with a held request", "a worker stops after a job"],
-      "the response with a job is lost",
+      ...["the response with a job is lost", "a worker freezes with an offer"],
     ],
     seedsMin: 2 * heldAims.length,
     seedsMax: 60,

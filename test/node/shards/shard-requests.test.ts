@@ -113,6 +113,7 @@ const ofShardOne: Record<string, readonly [request: string, body?: Body]> = {
   addJobs: [`POST ${queue}/add`, { jobs: [{ value: "a" }] }],
   awaitJob: [`GET ${queue}/due`],
   takeJob: [`POST ${queue}/take`, {}],
+  offerJob: [`POST ${queue}/offer`, {}],
   exchangeJobs: [`POST ${queue}/next`, { take: 1 }],
   finishJob: [`DELETE ${queue}/${job}`],
   renewJob: [`POST ${queue}/${job}/renew`],

@@ -1,4 +1,4 @@
-/** Requests that add, finish, take or give back many jobs of one queue. */
+/** Requests that add, finish, take or give back many jobs of one queue, and the offer of a job. */
 
 import * as v from "valibot";
 import { stepsVersion } from "../../../../client/wire/step-records.ts";
@@ -25,12 +25,14 @@ import {
 import { parseDuration } from "../../../store/format/duration.ts";
 import type { AddedAnswer, AddedJob, NewJob } from "../store/job-port.ts";
 import { jobLease, ofQueue, takenJob, takenJobJson } from "../store/fields.ts";
+import { acceptMs } from "../store/job-offers.ts";
 import { jobsOf } from "../store/job-queues.ts";
 
 const { jobBatchMax, jobBatchBytesMax } = defaultLimits;
 
 /** A frozen worker may get a job until its request ends, and the job then waits for its lease. */
 const takeWaitMsMax = 250;
+const offerWaitMsMax = 60_000;
 
 const tooMany = { 413: `There are more than ${jobBatchMax} jobs.` };
 
@@ -132,6 +134,12 @@ const perToken = (done: string) =>
     `For each token: whether its job was ${done}. False if the job has another token now, or had ended before.`,
   );
 
+const waitHeader = (msMax: number) =>
+  timeField((text) => {
+    const ms = parseDuration(text);
+    return ms !== null && ms <= msMax ? ms : null;
+  }, `a time with its unit, above 0 and at most ${msMax}ms`);
+
 /** These are headers, because a header is no part of the fingerprint. So a retry with other values gets the stored result. */
 const exchangeHeaders = {
   "KV-Steps": documented(
@@ -143,32 +151,32 @@ const exchangeHeaders = {
     "In place of `take`, as far as the limit allows.",
   ),
   "KV-Wait": documented(
-    timeField((text) => {
-      const ms = parseDuration(text);
-      return ms !== null && ms <= takeWaitMsMax ? ms : null;
-    }, `a time with its unit, above 0 and at most ${takeWaitMsMax}ms`),
+    waitHeader(takeWaitMsMax),
     `Maximum time to wait for a job, at most ${takeWaitMsMax}ms. Not with \`finish\`.`,
   ),
 };
 
-function headerValue(
+function headerValue<Name extends string>(
   { head }: CheckedCall,
-  name: keyof typeof exchangeHeaders,
+  name: Name,
+  fields: Record<Name, (typeof exchangeHeaders)[keyof typeof exchangeHeaders]>,
 ): Result<{ readonly value: number | null }> {
   const text = head.headers.get(name);
   if (text === null) return { ok: true, value: null };
-  return valueOfText(exchangeHeaders[name], name.toLowerCase(), text);
+  return valueOfText(fields[name], name.toLowerCase(), text);
 }
+
+const failedIds = documented(
+  v.optional(v.array(v.string())),
+  "The ids of jobs that this request has taken, and that have failed since because their lease has ended.",
+);
 
 const exchanged = jsonKind(
   "The result of each job to finish, and the jobs that were taken, in their order.",
   namedObject("ExchangedJobs", {
     finished: perToken("finished"),
     jobs: v.array(takenJob),
-    failed: documented(
-      v.optional(v.array(v.string())),
-      "The ids of jobs that this request has taken, and that have failed since because their lease has ended.",
-    ),
+    failed: failedIds,
     waited: optionalField(v.boolean(), "With `KV-Wait`: true if no job was due at first."),
   }),
 );
@@ -199,8 +207,9 @@ const exchangeJobs = operation({
       const detail = `\`finish\` and \`take\` together are ${count} jobs; use at most ${jobBatchMax}`;
       return { ok: false, code: "too_large", detail, field: "take" };
     }
-    const [wanted, wait] = [headerValue(call, "KV-Take"), headerValue(call, "KV-Wait")];
-    const steps = headerValue(call, "KV-Steps");
+    const wanted = headerValue(call, "KV-Take", exchangeHeaders);
+    const wait = headerValue(call, "KV-Wait", exchangeHeaders);
+    const steps = headerValue(call, "KV-Steps", exchangeHeaders);
     if (!steps.ok) return steps;
     if (!wanted.ok) return wanted;
     if (!wait.ok) return wait;
@@ -220,6 +229,56 @@ const exchangeJobs = operation({
   },
 });
 
+const offerHeaders = {
+  "KV-Wait": documented(
+    waitHeader(offerWaitMsMax),
+    `Maximum time to wait for a job, at most ${offerWaitMsMax}ms. Without it, the request accepts an offer.`,
+  ),
+};
+
+const missingKey = badRequest(
+  "an offer needs an idempotency key, with which the next request accepts it",
+  "idempotency-key",
+);
+
+const offered = jsonKind(
+  "The end of the wait, or the accepted job.",
+  namedObject("OfferedJob", {
+    isDue: optionalField(v.boolean(), "With `KV-Wait`: whether a job is due or offered."),
+    offered: optionalField(v.boolean(), "With `KV-Wait`: whether the node is taking a job."),
+    jobs: optionalField(v.array(takenJob), "Without `KV-Wait`: at most one job."),
+    ageMs: optionalField(natural, "The part of the job's lease that has passed."),
+    failed: failedIds,
+  }),
+);
+
+const offerJob = operation({
+  id: "offerJob",
+  summary: "Waits for the offer of a new job, or accepts it",
+  description:
+    "With `KV-Wait` and an idempotency key, it waits as `due` does, but the node may take a new job together with its add. " +
+    "If `offered` is true, or the response is lost, repeat the request at once without `KV-Wait`, and with the same key. " +
+    `A job that is not accepted within ${acceptMs}ms returns to the queue, and keeps its attempt.`,
+  route: "POST /v1/jobs/{queue}/offer",
+  path: ofQueue,
+  body: { component: "JobOffer", fields: { ttl: jobLease } },
+  headers: offerHeaders,
+  answer: offered,
+  async run(_, { queue, ttl }, call) {
+    const wait = headerValue(call, "KV-Wait", offerHeaders);
+    if (!wait.ok) return wait;
+    const terms = { queue, leaseMs: ttl, gone: call.requester.disconnectSignal() };
+    const { offers } = jobsOf(call);
+    if (wait.value !== null) {
+      if (call.once.idempotencyKey === undefined) return missingKey;
+      const found = await offers.wait(terms, wait.value, call.once);
+      return found.ok ? offered.make(found) : found;
+    }
+    const done = await offers.accept(terms, call.once);
+    return done.ok ? offered.make({ ...done, jobs: done.jobs.map(takenJobJson) }) : done;
+  },
+});
+
 const giveJobsBack = operation({
   id: "giveJobsBack",
   summary: "Gives back many jobs that their taker has not begun",
@@ -235,4 +294,9 @@ const giveJobsBack = operation({
   run: (_, { queue, tokens: held }, call) => jobsOf(call).giveAllBack(queue, held, call.once),
 });
 
-export const jobBatchOperations: readonly HttpOperation[] = [addJobs, exchangeJobs, giveJobsBack];
+export const jobBatchOperations: readonly HttpOperation[] = [
+  addJobs,
+  exchangeJobs,
+  offerJob,
+  giveJobsBack,
+];

@@ -182,7 +182,7 @@ const otherPaths = (action: string): PathPrefix => ({
     ok: false,
     code: "not_found",
     detail:
-      "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/add, QUEUE/next, QUEUE/back, QUEUE/job, QUEUE/list, QUEUE/status, QUEUE/retry, QUEUE/records, QUEUE/rerun, QUEUE/delete, QUEUE/pause, QUEUE/resume, QUEUE/limit, QUEUE/concurrency, QUEUE/group, QUEUE/groups, QUEUE/schedule, QUEUE/schedules, QUEUE/steps, QUEUE/signal, QUEUE/lost, QUEUE/TOKEN, QUEUE/TOKEN/renew, QUEUE/TOKEN/suspend or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
+      "no such path; use /v1/jobs/QUEUE, QUEUE/due, QUEUE/take, QUEUE/add, QUEUE/next, QUEUE/offer, QUEUE/back, QUEUE/job, QUEUE/list, QUEUE/status, QUEUE/retry, QUEUE/records, QUEUE/rerun, QUEUE/delete, QUEUE/pause, QUEUE/resume, QUEUE/limit, QUEUE/concurrency, QUEUE/group, QUEUE/groups, QUEUE/schedule, QUEUE/schedules, QUEUE/steps, QUEUE/signal, QUEUE/lost, QUEUE/TOKEN, QUEUE/TOKEN/renew, QUEUE/TOKEN/suspend or QUEUE/TOKEN/back, with %2F for each slash in the name of the queue",
   },
 });
 

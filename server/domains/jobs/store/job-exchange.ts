@@ -15,6 +15,7 @@
 import { scopedTo } from "../../../api/access/key-scope.ts";
 import { dueKey, partsOfToken, valueKeyOfJob, type JobState } from "../state/job-rows.ts";
 import { transactionOf } from "../../../state/commands/transaction.ts";
+import { wasStored } from "../../../state/keys/once.ts";
 import { jobInRecord, recordKeyOf } from "../state/job-record.ts";
 import { jobStateIn, scheduleIn } from "../state/job-state.ts";
 import { hasNewKind } from "../state/step-pages.ts";
@@ -47,6 +48,8 @@ export interface AskedJobs extends Pick<Taking, "leaseMs" | "gone"> {
   readonly count: number;
   /** The taker replays steps by the rules of an earlier version. */
   readonly isOldWorker?: boolean;
+  /** Is called if an earlier request with the idempotency key has executed a try. */
+  readonly onStored?: () => void;
 }
 
 /** `finished` has an element for each token to finish: false if the job is lost. `failed` has ids, and is missing if it is empty. */
@@ -70,6 +73,7 @@ export class JobExchange {
     for (let number = 0; ; number++) {
       const key = number === 0 ? once : scopedTo(`round ${number}`, once);
       const answer = await this.#propose(asked, key);
+      if (asked.onStored && answer.ok && answer.results.some(wasStored)) asked.onStored();
       const done = await this.#outcomeOf(asked, answer);
       const usedUp = isSingle ? obstaclesIn(answer) : "";
       if (!done.ok) return done;

@@ -15,6 +15,7 @@
  * schedule are on the wall clock on which most members agree.
  *
  *   job-search.ts    waits until a job can be taken
+ *   job-offers.ts    gives a new job to an idle worker
  *   job-lookup.ts    finds a job by its id
  *   named-jobs.ts    chooses among the jobs that share an id
  *   queue-survey.ts  counts and lists the jobs of a queue
@@ -51,6 +52,7 @@ import { tokensFrom } from "../../../state/earlier/job-additions.ts";
 import { reusedIdIn } from "../state/reused-ids.ts";
 import { JobExchange, type AskedJobs, type Exchanged } from "./job-exchange.ts";
 import { finishOf, hasToken, tokenInResults, withdrawalOf } from "./job-moves.ts";
+import { JobOffers } from "./job-offers.ts";
 import { JobSearch, type Waiting } from "./job-search.ts";
 import { addOccurrence } from "./schedules.ts";
 import { waitingTakesOn } from "./waiting-takes.ts";
@@ -85,6 +87,7 @@ export function jobsOf({ port: { store }, node }: Reach): JobQueues {
 
 export class JobQueues {
   readonly exchange: JobExchange;
+  readonly offers: JobOffers;
   readonly #store: Store;
   readonly #node: JobSurroundings;
   readonly #search: JobSearch;
@@ -103,6 +106,7 @@ export class JobQueues {
       withhold: (queue, { token, isSuspect }) =>
         this.move(queue, token, { kind: "withhold", ms: withheldMs, isSuspect }, {}),
     });
+    this.offers = new JobOffers(node, this.#search, this.exchange);
   }
 
   get #logMs(): number {

@@ -44,6 +44,8 @@ export interface Waiting extends Pick<Taking, "waitMs" | "gone"> {
   readonly onNone?: () => void;
   /** The search is for a held claim. These have a line of their own, because they get a job sooner than a worker that must be told. */
   readonly isHeld?: boolean;
+  /** Is called if this node has just proposed a job for this search (`job-offers.ts`). The caller must end the search. */
+  readonly onJob?: (() => void) | undefined;
 }
 
 /** The state of one search for a job. */
@@ -129,15 +131,17 @@ export class JobSearch {
 
   async #run<T>(
     queue: string,
-    { waitMs, gone, onNone, isHeld = false, state }: Waiting & { readonly state: SearchState },
+    waiting: Waiting & { readonly state: SearchState },
     use: () => Promise<Result<T> | null>,
   ): Promise<Result<T> | null> {
+    const { waitMs, gone, onNone, onJob = null, isHeld = false, state } = waiting;
     const { bell } = state;
     let endMs: number | null = null;
     let hasYielded = false;
     /** The first due job of the look before the last call of `use`. */
     let firstKey: string | undefined;
     for (;;) {
+      if (state.place !== null) state.place.onJob = null;
       bell.reset(this.#node.replica, queue);
       const look = await this.#look(queue, state.place?.reservedCount ?? 0);
       if (!look.ok) return notApplied(look);
@@ -181,6 +185,9 @@ export class JobSearch {
       onNone?.();
       if (nowMs >= endMs) return null;
       state.place ??= new LinePlace(this.#node.replica, isHeld ? `${queue}\0held` : queue);
+      state.place.onJob = onJob;
+      const { isPaused, limit, concurrency } = look.gate;
+      state.place.isOpen = !isPaused && (limit ?? concurrency) === null && allDue.length === 0;
       if (!state.place.isFirst) {
         bell.close();
         const failure = await this.#park(queue, state.place, {

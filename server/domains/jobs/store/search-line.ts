@@ -5,6 +5,8 @@
  * A search that reports a due job to its worker *reserves* that job for a moment, so that the next search does not report it too.
  * If the job is still there afterwards, the worker may be dead or frozen. Then one search after the other reports the job.
  *
+ * A job that this node is about to add goes to the first search at once, if that search takes offers (`job-offers.ts`).
+ *
  * Nothing here is replicated, and a take ignores reservations.
  */
 
@@ -17,10 +19,18 @@ interface Line {
   readonly places: Set<LinePlace>;
   /** By the key of a job: the log time at which its reservation ends. */
   readonly reserved: Map<string, number>;
+  /** Whether the last look has found no pause, no limit and no due job. Otherwise an offer could be empty, or use up a rate limit. */
+  isOpen: boolean;
 }
 
 /** Each token has its own view of the store, but all views share these lines. */
 const linesOfReplicas = new WeakMap<JobReplica, Map<string, Line>>();
+
+/** The oldest search that has no offer yet. Undefined if no job may be offered. */
+export function placeForOffer(replica: JobReplica, queue: string): LinePlace | undefined {
+  const line = linesOfReplicas.get(replica)?.get(queue);
+  return line?.isOpen === true ? line.places.values().find(({ hasOffer }) => !hasOffer) : undefined;
+}
 
 /** The place of one search in its line. */
 export class LinePlace {
@@ -31,12 +41,15 @@ export class LinePlace {
   #ownKey: string | null = null;
   /** Set while the search is parked. */
   onWake: (() => void) | null = null;
+  /** Set while the search sleeps or is parked, if it takes offers. */
+  onJob: (() => void) | null = null;
+  hasOffer = false;
 
   constructor(replica: JobReplica, name: string) {
     this.#lines = linesOfReplicas.get(replica) ?? new Map<string, Line>();
     linesOfReplicas.set(replica, this.#lines);
     this.#name = name;
-    this.#line = this.#lines.get(name) ?? { places: new Set(), reserved: new Map() };
+    this.#line = this.#lines.get(name) ?? { places: new Set(), reserved: new Map(), isOpen: false };
     this.#lines.set(name, this.#line);
     this.#line.places.add(this);
   }
@@ -44,6 +57,10 @@ export class LinePlace {
   get isFirst(): boolean {
     const [first] = this.#line.places;
     return first === this;
+  }
+
+  set isOpen(isOpen: boolean) {
+    this.#line.isOpen = isOpen;
   }
 
   get reservedCount(): number {
@@ -67,6 +84,12 @@ export class LinePlace {
   reserve(key: string, nowMs: number): void {
     this.#ownKey = key;
     if (!this.#line.reserved.has(key)) this.#line.reserved.set(key, nowMs + reservedMs);
+  }
+
+  /** A search that takes no offers, or is awake, finds the job after the add. */
+  offer(): void {
+    this.hasOffer = this.onJob !== null;
+    this.onJob?.();
   }
 
   /** Wakes the first `count` other searches, if they are parked. */

@@ -4,18 +4,19 @@
  *
  * A take that is proposed right behind an add shares its replication, and gets its job. So each new job ends the wait of the
  * take that has waited longest. `server/domains/jobs/store/job-queues.ts` has the other reasons to end a wait.
+ * If no take waits, the job is offered to an idle worker (`job-offers.ts`).
  */
 
-import { isWallLane, partsOfToken } from "../state/job-rows.ts";
-import type {
-  TransactionCommand,
-  TransactionOperation,
-} from "../../../state/commands/transaction.ts";
+import type { PutJobOperation } from "../state/job-operations.ts";
+import { isInJobGroupLane, isWallLane, partsOfToken } from "../state/job-rows.ts";
+import { isUsedUp, jobStateIn, takenState } from "../state/job-state.ts";
+import type { TransactionCommand } from "../../../state/commands/transaction.ts";
 import type {
   LocalReplica,
   ReplicaAccess,
   WriteObserver,
 } from "../../../api/access/replica-access.ts";
+import { placeForOffer } from "./search-line.ts";
 
 /** A take that waits in a node for a job. */
 export interface WaitingTake {
@@ -28,7 +29,14 @@ export interface WaitingTake {
 }
 
 /** The takes that wait on a replica. */
-export const waitingTakesOn = (replica: LocalReplica): WaitingTakes => replica.part(observedTakes);
+export function waitingTakesOn(replica: LocalReplica): WaitingTakes {
+  const takes = replica.part(observedTakes);
+  takes.offer ??= (job) => {
+    const place = placeForOffer(replica, job.queue);
+    if (place !== undefined && mayBeOffered(job)) place.offer();
+  };
+  return takes;
+}
 
 function observedTakes({ clock, limits, observe }: ReplicaAccess): WaitingTakes {
   const takes = new WaitingTakes(clock, limits.heldTakesMax);
@@ -47,6 +55,7 @@ export class WaitingTakes implements WriteObserver {
   /** The takes of each queue, the oldest first. No set is empty. */
   readonly #queues = new Map<string, Set<WaitingTake>>();
   #count = 0;
+  offer: ((job: PutJobOperation) => void) | null = null;
 
   constructor(clock: Timers, countMax: number) {
     this.#clock = clock;
@@ -79,11 +88,11 @@ export class WaitingTakes implements WriteObserver {
   }
 
   proposed({ then }: TransactionCommand): void {
-    if (this.#count === 0) return;
     for (const operation of then) {
-      const queue = queueOfDueJob(operation);
-      const [oldest] = (queue === null ? undefined : this.#queues.get(queue)) ?? [];
-      oldest?.end(true);
+      if (operation.op !== "putJob") continue;
+      const [oldest] = this.#queues.get(operation.queue) ?? [];
+      if (oldest === undefined) this.offer?.(operation);
+      else if (isDueAtOnce(operation)) oldest.end(true);
     }
   }
 
@@ -92,8 +101,9 @@ export class WaitingTakes implements WriteObserver {
   }
 }
 
-/** Null unless the operation adds a job that is due at once. */
-function queueOfDueJob(operation: TransactionOperation): string | null {
-  if (operation.op !== "putJob" || operation.placing?.delayMs !== 0) return null;
-  return isWallLane(partsOfToken(operation.token)?.lane ?? "") ? null : operation.queue;
-}
+const isDueAtOnce = ({ placing, token }: PutJobOperation): boolean =>
+  placing?.delayMs === 0 && !isWallLane(partsOfToken(token)?.lane ?? "");
+
+/** A group may hold its job back. A job with one attempt would fail unrun if the node and the worker both failed during the offer. */
+const mayBeOffered = (job: PutJobOperation): boolean =>
+  isDueAtOnce(job) && !isInJobGroupLane(job.token) && !isUsedUp(takenState(jobStateIn(job.state)));

@@ -76,6 +76,7 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   renewJob: { right: writes },
   giveJobBack: { right: writes },
   addJobs: { right: writes, body: { jobs: [{ value: "v" }] } },
+  offerJob: { right: writes, body: {} },
   exchangeJobs: { right: writes, body: { finish: ["00000000000001-a"], take: 1 } },
   giveJobsBack: { right: writes, body: { tokens: ["00000000000001-a"] } },
   suspendJob: { right: writes, body: { wakeAt: 1 } },

@@ -26,6 +26,7 @@ const requestsOn = (id: string, token: string): Record<string, Request> => ({
   addJobs: ["POST", "q/add", { jobs: [{ value: "v", id }] }],
   awaitJob: ["GET", "q/due"],
   takeJob: ["POST", "q/take", {}],
+  offerJob: ["POST", "q/offer", {}],
   exchangeJobs: ["POST", "q/next", { take: 1, finish: [token] }],
   finishJob: ["DELETE", `q/${token}`],
   renewJob: ["POST", `q/${token}/renew`],

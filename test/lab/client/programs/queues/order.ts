@@ -6,6 +6,10 @@
  *
  * With *handovers*, single jobs come often, so that the nodes hold the requests of the workers. Further workers stop at any step,
  * or freeze with a job for longer than its lease. Only such a short lease may let a job fail unrun, and its worker must restore it.
+ * Half of the jobs then have a second attempt, so that they are offered to idle workers, of which one freezes before it accepts.
+ *
+ * - No job runs twice in one attempt.
+ * - A job that has not run loses no attempt, unless its lease was short, or its worker has stopped while its node failed.
  */
 
 import type { Client } from "../../../../../client/client.ts";
@@ -19,6 +23,8 @@ const queue = "order";
 const allTerms = [{}, { priority: 3 }, { delay: 300 }] as const;
 
 const shortTtlMs = 2_000;
+/** The lease of the worker that stops. The default is longer. */
+const stoppingTtlMs = 20_000;
 
 export const jobOrder: Program = (scene) => new Order(scene, false).run();
 export const jobHandovers: Program = (scene) => new Order(scene, true).run();
@@ -39,6 +45,12 @@ class Order {
 
   /** The jobs that were last taken with the short lease. */
   readonly #briefly = new Set<JobLife>();
+  /** The jobs that may have lost an attempt without a run. */
+  readonly #excused = new Set<JobLife>();
+  /** The text and the attempt of each run. */
+  readonly #runs = new Set<string>();
+  /** The first run that has happened twice. The worker would catch an error of the handler. */
+  #repeated: string | undefined;
   readonly #hasHandovers: boolean;
 
   constructor(scene: ClientScene, hasHandovers: boolean) {
@@ -61,7 +73,8 @@ class Order {
     if (this.#hasHandovers)
       working.push(
         this.#keepStopping(stop.signal),
-        this.#work(this.#freezingClient(), stop.signal, { concurrency: 1, ttl: shortTtlMs }),
+        this.#work(this.#freezingClient(false), stop.signal),
+        this.#work(this.#freezingClient(true), stop.signal, { concurrency: 1, ttl: shortTtlMs }),
       );
     const isOpen = (life: JobLife): boolean => model.isPending(life) || !this.#ran.has(life.text);
     const adding = async (kv: Client): Promise<void> => {
@@ -70,6 +83,7 @@ class Order {
       stop.abort();
     };
     await Promise.all([adding(scene.connect()), ...working]);
+    claim(this.#repeated === undefined, () => `${this.#repeated} has run twice`);
   }
 
   /** Loses some of the responses that have a job, besides the faults of the run. */
@@ -78,17 +92,17 @@ class Order {
     return scene.connect({
       async fetch(url, init) {
         const response = await fetch(url, init);
-        if (!/\/(take|next)$/.test(url) || !scene.chance(0.2)) return response;
+        if (!/\/(take|next|offer)$/.test(url) || !scene.chance(0.2)) return response;
         const body = await response.text();
-        if (!body.includes('"token"')) return new Response(body, response);
+        if (!/"token"|"offered":true/.test(body)) return new Response(body, response);
         scene.coverage.add("the response with a job is lost");
         throw new TypeError("terminated");
       },
     });
   }
 
-  /** Some held requests get their job while the process stands still. */
-  #freezingClient(): Client {
+  /** Some waiting requests get their job or their offer while the process stands still. */
+  #freezingClient(hasShortLease: boolean): Client {
     const scene = this.#scene;
     let freezing = Promise.resolve();
     return scene.connect({
@@ -100,7 +114,12 @@ class Order {
         const hasJob = body.includes('"token"');
         if (body.includes('"waited"'))
           scene.coverage.add(hasJob ? "a held request gets a job" : "a held request gets no job");
-        if (hasJob && scene.chance(0.2)) {
+        if (body.includes('"offered":true') && scene.chance(0.4)) {
+          scene.coverage.add("a worker freezes with an offer");
+          // Half of these end close to the return of the job.
+          const ms = scene.chance(0.5) ? 200 + scene.random.below(100) : shortTtlMs;
+          await (freezing = scene.sleep(ms));
+        } else if (hasJob && hasShortLease && scene.chance(0.2)) {
           scene.coverage.add("a worker freezes with a held request");
           await (freezing = scene.sleep(2 * shortTtlMs * scene.random.float()));
         }
@@ -118,7 +137,7 @@ class Order {
       const onJob = (): void => {
         if (scene.chance(0.4)) scene.atAnyStep(() => stop.abort(), 250);
       };
-      await this.#work(kv, AbortSignal.any([end, stop.signal]), { onJob });
+      await this.#work(kv, AbortSignal.any([end, stop.signal]), { onJob, ttl: stoppingTtlMs });
       scene.coverage.add("a worker stops after a job");
     }
   }
@@ -127,6 +146,9 @@ class Order {
     const scene = this.#scene;
     return kv.jobs(queue).work(
       async (job) => {
+        const run = `job ${job.text()} in attempt ${job.attempt}`;
+        if (this.#runs.has(run)) this.#repeated ??= run;
+        this.#runs.add(run);
         this.#ran.add(job.text());
         await scene.rest(100);
         onJob?.();
@@ -146,7 +168,8 @@ class Order {
       const id = `${random.below(100)}-${value}`;
       // The keys have a hash of an id with a colon.
       const others = random.pick([{}, { id }, { id: `order:${id}` }, { keepResult: 1_000 }]);
-      return { value, retry: [], ...terms, ...others };
+      const retry = this.#hasHandovers && scene.chance(0.5) ? [0] : [];
+      return { value, retry, ...terms, ...others };
     });
     const calls: Promise<unknown>[] = scene.chance(0.5)
       ? jobs.map(({ value, ...options }) => kv.jobs(queue).add(value, options))
@@ -164,6 +187,11 @@ class Order {
     const { history, revision } = this.#scene;
     if (leaseEndMs - history.timeMs(revision) <= shortTtlMs) this.#briefly.add(life);
     else this.#briefly.delete(life);
+    claim(
+      life.attempt === 1 || this.#ran.has(text) || this.#excused.has(life),
+      () => `job ${text} has lost an attempt unrun, although its worker lives`,
+    );
+    if (leaseEndMs - history.timeMs(revision) <= stoppingTtlMs) this.#excused.add(life);
     for (const other of this.#model.lives) {
       if (other.wasTaken || this.#terms[Number(other.text)] !== this.#terms[Number(text)]) continue;
       const isLater = (other.addedAt - addedAt || Number(other.text) - Number(text)) > 0;

@@ -135,18 +135,20 @@ story("`take` finds a job behind many jobs that have no attempt left", async (la
 
 story("an idle worker has one wait and writes nothing, also after a backlog", async (lab) => {
   let [open, writes] = [0, 0];
-  const { kv } = relayedClient(lab, ({ method }, send) => {
+  const { kv } = relayedClient(lab, ({ method, path }, send) => {
     open++;
-    if (method !== "GET") writes++;
+    if (method !== "GET" && !path.endsWith("/offer")) writes++;
     return send().finally(() => open--);
   });
   await lab.times(20, () => lab.kv.jobs("mail").add("one"));
   const worker = startWorker(kv.jobs("mail"), () => {}, { concurrency: 5 });
   await lab.sleep("3s");
   writes = 0;
+  const { revision } = await lab.kv.put("mark", "");
   await lab.sleep("12s");
   assert.is(await kv.jobs("mail").take(), undefined);
   assert.equal({ open, writes }, { open: 1, writes: 0 });
+  assert.is((await lab.kv.put("mark", "")).revision, revision + 1);
   await worker.stop();
 });
 

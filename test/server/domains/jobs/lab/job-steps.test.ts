@@ -280,7 +280,7 @@ story("a signal before or after each request of the worker wakes the job", async
   let [id, left] = ["", 0];
   const paths = new Set<string>();
   const point = async (path: string) => {
-    if (/\/(?:due|next|lost)\b/.test(path) || left-- !== 0) return;
+    if (/\/(?:due|offer|next|lost)\b/.test(path) || left-- !== 0) return;
     paths.add(/\w+(?=\?|$)/.exec(path)?.[0] ?? "");
     await jobs.signal(id, "go", id);
   };
