@@ -57,7 +57,9 @@ async function timeScript(work: Work, task: Task, request: CellRequest): Promise
   for (let at = request.first; at < request.first + length; at++) {
     await work.before?.(task, at);
     const words = work.words?.(task, at) ?? [];
-    script += `${words.map((word) => (word.includes('"') ? `'${word}'` : word)).join(" ")}\n`;
+    // At the prompt, `txn` takes the rest of its line as it is.
+    const quote = (word: string) => (word.includes('"') && words[0] !== "txn" ? `'${word}'` : word);
+    script += `${words.map(quote).join(" ")}\n`;
   }
   const startMs = performance.now();
   await task.run(["shell"], script);
