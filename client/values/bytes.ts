@@ -38,11 +38,16 @@ const charactersAtOnce = 8_192;
 export function base64Of(bytes: Uint8Array): string {
   let binary = "";
   for (let start = 0; start < bytes.length; start += charactersAtOnce) {
-    binary += String.fromCharCode(...bytes.subarray(start, start + charactersAtOnce));
+    const part = bytes.subarray(start, start + charactersAtOnce);
+    // A spread would run the iterator of the bytes, which takes several times as long.
+    binary += Reflect.apply(String.fromCharCode, null, part) as string;
   }
   return btoa(binary);
 }
 
 export function bytesOfBase64(text: string): Uint8Array {
-  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+  const binary = atob(text);
+  const bytes = new Uint8Array(binary.length);
+  for (let at = 0; at < bytes.length; at++) bytes[at] = binary.charCodeAt(at);
+  return bytes;
 }
