@@ -70,7 +70,7 @@ class DebounceRun {
     const result = execute(this.#rows, this.#requests, { command, entry, rules });
     const after = recordsIn(this.#stored);
     this.#rules?.check({ command, result, before, after });
-    this.#order.check({ before, after }, this.#features === knownFeatures);
+    this.#order.check(after, this.#stored, this.#features === knownFeatures);
   }
 }
 

@@ -190,7 +190,7 @@ class Comparison {
       this.#compare(results);
       const after = recordsIn(this.#records.stored);
       this.#rules.check({ command, result: must(results[0], "it has run"), before, after });
-      this.#order.check({ before, after }, this.#commands.hasMoves);
+      this.#order.check(after, this.#records.stored, this.#commands.hasMoves);
     } catch (cause) {
       const what = textOf(command).join('{"key"');
       throw new Error(`seed ${this.#seed}, entry ${this.#revision}, ${what}: ${String(cause)}`, {

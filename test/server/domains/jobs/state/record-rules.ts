@@ -9,12 +9,13 @@ import type { Command } from "../../../../../server/state/commands/command.ts";
 import {
   isInJobGroupLane,
   isWallLane,
+  jobOfKey,
   neverMs,
 } from "../../../../../server/domains/jobs/state/job-rows.ts";
 import type { Row } from "../../../../../server/state/commands/row.ts";
 import type { TransactionOperation } from "../../../../../server/state/commands/transaction.ts";
 import type { Job } from "../../../../../server/domains/jobs/state/job-record.ts";
-import { hasBegun } from "../../../../../server/domains/jobs/state/job-state.ts";
+import { hasBegun, jobStateIn } from "../../../../../server/domains/jobs/state/job-state.ts";
 import { isDebounced } from "../../../../../server/domains/jobs/state/reused-ids.ts";
 import type { execute } from "../../../../../server/state/keys/execute.ts";
 import { jobInRow, keysOfJob } from "./key-form.ts";
@@ -53,10 +54,17 @@ export class DebounceOrder {
   readonly #added: string[] = [];
   /** By the program's id: the position of the last job that was taken. */
   readonly #taken = new Map<string | undefined, number>();
+  #jobs: readonly Pick<Job, "id" | "state">[] = [];
 
-  /** `isBinding` is false for entries whose rules do not keep the order. */
-  check({ before, after }: Pick<Entry, "before" | "after">, isBinding: boolean): void {
-    const jobs = after.filter(isDebounced);
+  /** Call it after each entry. `isBinding` is false for entries whose rules do not keep the order. */
+  check(records: readonly Job[], stored: ReadonlyMap<string, Row>, isBinding: boolean): void {
+    // A job that is added under a hold is no record, and may fail before it becomes one.
+    const asKeys = [...stored.values()].flatMap(({ key, value }) => {
+      const place = key.startsWith("q/due/") ? jobOfKey(key) : null;
+      return place?.queue === "q" ? { id: place.id, state: jobStateIn(value) } : [];
+    });
+    const [before, jobs] = [this.#jobs, [...records, ...asKeys].filter(isDebounced)];
+    this.#jobs = jobs;
     // If one entry adds two jobs, the taken job is the older job.
     for (const { id } of jobs.toSorted((a, b) => b.state.attempt - a.state.attempt))
       if (!this.#added.includes(id)) this.#added.push(id);
