@@ -64,14 +64,16 @@ export class DrawnCommands {
   hasDebounces = false;
   /** Whether groups get pauses, limits and delayed jobs. */
   hasGroupGates = false;
-  /** Whether each id keeps its group also with `hasMoves`, for a comparison with the rules of a hold. */
-  hasGroupPerId = false;
+  /** Whether no add has an id that only the newest rules reject: the id of another group, or a borrowed `uniqueId`. */
+  hasUncontestedIds = false;
   /** One id may come with and without `idUntil`. */
   hasMixedIds = true;
   /** Whether every new job is debounced, and no program deletes or rewrites jobs. So the jobs of an id meet often. */
   hasOnlyDebounces = false;
   /** The secrets of the children so far. */
   readonly #links: string[] = [];
+  /** With `hasUncontestedIds`, the group of each id that has had one. */
+  readonly #groups = new Map<string, string>();
   readonly #random: SeededRandom;
   #jobs: readonly DrawnJob[] = [];
   #nowMs = 0;
@@ -84,6 +86,8 @@ export class DrawnCommands {
   /** `rows` have the jobs in their key form. */
   next(rows: readonly Row[], nowMs: number): Command {
     [this.#jobs, this.#nowMs] = [jobsIn(rows, nowMs), nowMs];
+    for (const { id, state } of this.#jobs)
+      if (this.hasUncontestedIds && state.group !== undefined) this.#groups.set(id, state.group);
     const kind = this.#random.below(20);
     if (kind === 0) return { op: "expire" };
     if (kind > 4) return this.#transaction();
@@ -247,9 +251,11 @@ export class DrawnCommands {
       ]),
     };
     // Only the newest rules reject the id of another group. Without `hasMoves`, the run compares them with the rules of a hold.
-    const keepsGroup = this.hasGroupPerId || (!this.hasMoves && !this.hasDebounces);
+    const keepsGroup = this.hasUncontestedIds || (!this.hasMoves && !this.hasDebounces);
     if (keepsGroup && id !== "" && options.group !== undefined)
-      Object.assign(options, { group: "abc".charAt(Number(id.slice(1)) % 3) });
+      Object.assign(options, {
+        group: this.#groups.get(id) ?? "abc".charAt(Number(id.slice(1)) % 3),
+      });
     const size = random.pick([0, 0, 0, inlineBytesMax, inlineBytesMax + 1]);
     const value = Buffer.from(String(++this.#count).padEnd(size));
     const delayMs = options.group === undefined ? random.pick([0, 0, 10]) : 0;
@@ -257,6 +263,11 @@ export class DrawnCommands {
     const job = { value, contentType, keysIfFailed: [], delayMs, retryMs: [5], options };
     const next = (): string => `${random.below(10)}${this.#count}`.padEnd(20, "f");
     return putJobInOrder(queue, firstTokenOf(job, nowMs, { next }), job);
+  }
+
+  /** An add with the id of an existing job. */
+  #putJobAgain({ id, state }: DrawnJob): PutJobOperation {
+    return this.#putJob(this.hasUncontestedIds ? (state.id ?? id) : id);
   }
 
   #adding(): TransactionCommand {
@@ -297,7 +308,7 @@ export class DrawnCommands {
     const to = tokenAt(token, wallMs + (state.isTaken ? 21 : 5));
     return random.pick([
       () => transactionWith([], finish),
-      () => transactionWith([], this.#putJob(job.id), finish),
+      () => transactionWith([], this.#putJobAgain(job), finish),
       () => transactionWith([], { op: "appendStep", queue, token, isSignal: false, line }),
       () => moves.moveOf(queue, { from: token, to, state }),
       () => moves.lastMoveOf(queue, job),
@@ -317,14 +328,14 @@ export class DrawnCommands {
   }
 
   /** Under a hold, a job that has lost only one of its keys leaves the other one. So these commands delete both. */
-  #ofProgram({ row, found, id }: DrawnJob): TransactionCommand {
-    const random = this.#random;
+  #ofProgram(job: DrawnJob): TransactionCommand {
+    const [random, { row, found, id }] = [this.#random, job];
     const exists = [{ kind: "exists", key: row.key, not: false }] as const;
     const put = (key: string, value: Uint8Array, contentType: string | null = null) =>
       ({ op: "put", key, value, contentType }) as const;
     const value = Buffer.from(id.padEnd(random.pick([0, inlineBytesMax + 1])));
     const deletions = [row, found].map(({ key }) => ({ op: "delete", key }) as const);
-    const { placing: _, ...unplaced } = this.#putJob(id);
+    const { placing: _, ...unplaced } = this.#putJobAgain(job);
     const range = prefixRange(random.pick(["q/", "q", "q/failed/"]));
     return random.pick([
       () => transactionWith(exists, put(found.key, value)),

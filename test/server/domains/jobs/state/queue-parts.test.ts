@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "uvu";
 import "../../../../../server/app/domains.ts";
-import { progressType } from "../../../../../client/wire/job-progress.ts";
+import { progressPrefix, progressType } from "../../../../../client/wire/job-progress.ts";
 import { MapRequests } from "../../../../../lab/state/map-requests.ts";
 import { MapRows } from "../../../../../lab/state/map-rows.ts";
 import { SeededRandom } from "../../../../../lab/world/random.ts";
@@ -17,6 +17,8 @@ import {
   receiptType,
   tokenOf,
 } from "../../../../../server/domains/jobs/state/job-rows.ts";
+import type { Job } from "../../../../../server/domains/jobs/state/job-record.ts";
+import { leftProgressPrefix } from "../../../../../server/domains/jobs/state/left-progress.ts";
 import { isAddress, partPrefix } from "../../../../../server/domains/jobs/state/part-addresses.ts";
 import { isMovingParts } from "../../../../../server/domains/jobs/state/part-migration.ts";
 import { PartReader } from "../../../../../server/domains/jobs/state/queue-parts.ts";
@@ -33,7 +35,7 @@ import { isHidden } from "../../../../../server/state/rows/hidden-rows.ts";
 import { Overlay } from "../../../../../server/state/rows/rows.ts";
 import { rulesIn } from "../../../../../server/state/rules.ts";
 import { DrawnCommands, transactionWith } from "./drawn-job-commands.ts";
-import { inKeyForm } from "./key-form.ts";
+import { inKeyForm, jobInRow } from "./key-form.ts";
 import { recapHeadPrefix } from "../../../../../server/domains/jobs/state/sheet-codec.ts";
 import { seeds } from "./seeds.ts";
 
@@ -97,6 +99,10 @@ class Machine {
     return execute(this.rows, this.#requests, { command, entry, rules: rulesIn(this) });
   }
 
+  get jobs(): Job[] {
+    return [...this.stored.values()].flatMap((row) => jobInRow(row) ?? []);
+  }
+
   list(range: KeyRange, withAddresses = false): readonly Row[] {
     const query = { type: "list", range, limit: 1_000, withAddresses, ...shape } as const;
     const answer = answerQuery(this.rows, query, index(0));
@@ -124,7 +130,7 @@ class Comparison {
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
     this.#commands = new DrawnCommands(this.#random);
-    this.#commands.hasMoves = this.#commands.hasGroupPerId = true;
+    this.#commands.hasMoves = this.#commands.hasUncontestedIds = true;
   }
 
   run(stepCount: number): void {
@@ -134,11 +140,12 @@ class Comparison {
       if (step === enabledAt) [this.#hiding.features, this.#hasFeature] = [knownFeatures, true];
       if (this.#hasFeature && random.float() < sliceShare) this.#slice();
       this.#timeMs += random.pick([0, 0, 1, 3, 25]);
-      const kind = random.below(12);
+      const kind = random.below(13);
       if (kind < 2) this.#putKeysOfUser();
       else if (kind === 2) this.#step(transactionWith([], random.pick(ofQueue)));
       else if (kind === 3) for (const each of lateImport) this.#step(transactionWith([], each));
       else if (kind === 4 && this.#hasFeature) this.#deleteRange();
+      else if (kind === 5) this.#reportProgress();
       else this.#step(this.#commands.next(this.#all(this.#plain), this.#timeMs));
       this.#compare();
     }
@@ -168,15 +175,39 @@ class Comparison {
     for (const { key } of puts) this.#userKeys.add(key);
   }
 
+  #reportProgress(): void {
+    const more = { contentType: progressType, ...this.#random.pick([{ ttlMs: 30 }, day]) };
+    const puts = this.#plain.jobs.map((job) =>
+      put(progressPrefix(job.queue) + (job.state.id ?? job.id), "3", more),
+    );
+    this.#step(transactionWith([], ...puts));
+  }
+
   #step(command: Command): void {
     this.#revision++;
+    const before = this.#plain.jobs;
     const [expected, found] = [this.#plain, this.#hiding].map((each) => {
       const result = each.run(command, this.#revision, this.#timeMs);
       return result.op === "expired" ? null : result;
     });
     assert.deepEqual(found, expected);
+    if (this.#hasFeature) this.#noteLeftProgress(before);
     // A drawn command may delete a range with all that it has.
     for (const key of this.#userKeys) if (!this.#plain.stored.has(key)) this.#userKeys.delete(key);
+  }
+
+  /** Only the feature notes the progress that a job of a group leaves. So the model writes these rows as keys. */
+  #noteLeftProgress(before: readonly Job[]): void {
+    const { jobs, stored, rows } = this.#plain;
+    for (const { key, queue, id: own, state: last, createRevision } of before) {
+      const { id = own, group } = last;
+      const progress = stored.get(progressPrefix(queue) + id);
+      if (group === undefined || progress?.contentType !== progressType) continue;
+      if (jobs.some((job) => job.key === key && job.createRevision === createRevision)) continue;
+      const note = put(leftProgressPrefix(queue, group) + own, id);
+      rows.put({ ...note, expiresMs: progress.expiresMs }, index(this.#revision));
+      reached.add("a job of a group leaves progress");
+    }
   }
 
   #deleteRange(): void {
@@ -238,7 +269,7 @@ test("hidden parts behave as keys did, and the keys of a user neither vanish nor
         throw new Error(`seed ${seed}: ${String(cause)}`, { cause });
       }
     }
-    assert.equal(reached.size, 5, [...reached].join());
+    assert.equal(reached.size, 6, [...reached].join());
   } finally {
     Object.assign(sliceLimits, realLimits);
   }
