@@ -41,7 +41,7 @@ export type SampleSource = (equals: readonly FieldValue[]) => AsyncIterable<Entr
 export interface Probe {
   /** The stored part of the sample. */
   readonly sampled?: unknown;
-  read(json: unknown): unknown;
+  readonly read: (json: unknown) => unknown;
   write(value: unknown): unknown;
   /** Unlike `write`, it lets a codec round the value. */
   encode(value: unknown): unknown;
