@@ -27,7 +27,7 @@ function stampedCommand(command: PlainCommand, source: StampSource): PlainComman
 
 function stamped(transaction: TransactionCommand, source: StampSource): TransactionCommand {
   const { op, conditions, then, otherwise } = transaction;
-  const feature = featureIn(then) ?? featureIn(otherwise);
+  const feature = featureOfStamp(transaction);
   if (feature === undefined || !source.hasFeature(feature)) return transaction;
   return {
     op,
@@ -37,6 +37,10 @@ function stamped(transaction: TransactionCommand, source: StampSource): Transact
     wallMs: Math.min(dateMsMax, Math.max(0, Math.floor(source.wallMs()))),
   };
 }
+
+/** The feature from which on the transaction gets the time of day. Undefined if it needs no time. */
+export const featureOfStamp = ({ then, otherwise }: TransactionCommand): Feature | undefined =>
+  featureIn(then) ?? featureIn(otherwise);
 
 function featureIn(operations: readonly TransactionOperation[]): Feature | undefined {
   for (const operation of operations) {

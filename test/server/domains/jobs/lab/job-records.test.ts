@@ -95,4 +95,20 @@ test("on a low disk, records give way, and jobs with errors and results go on", 
   }
 });
 
+story(
+  "a take that reaches a restarted node before its election has its time",
+  async (lab) => {
+    const jobs = lab.kv.jobs("orders");
+    await jobs.add("v", { id: "early" });
+    for (const node of lab.nodes) node.kill();
+    for (const node of lab.nodes) node.start();
+    const [headers, body] = [{ "Content-Type": "application/json" }, '{"take":1,"ttl":"30s"}'];
+    await lab.kv.request({ method: "POST", path: "/v1/jobs/orders/next", headers, body });
+    await jobs.cancel("early", { running: true });
+    const [record] = await jobs.list("cancelled").toArray();
+    assert.instance(record?.startedAt, Date);
+  },
+  3,
+);
+
 test.run();
