@@ -182,9 +182,10 @@ story("`tx` reads unique indexes and tags, and a duplicate runs once", async ({ 
     });
   assert.equal(await signUp("2", "b"), ["1", "1"]);
   await assertRejects(signUp("3", "b"), "duplicate");
-  // No index has the keys of queues, so an id must not make a user look like one.
-  await assertRejects(signUp("3/job/1.result", "b"), "conflict", /queues keep/);
-  await assertRejects(kv.put("u/3/job/1.done", '{"tags":["x"]}'), "conflict", /queues keep/);
+  // An id that looks like the data of a queue is indexed like any other.
+  await assertRejects(signUp("3/job/1.result", "b"), "duplicate");
+  await kv.put("u/3/job/1.done", '{"tags":["x"]}');
+  assert.equal(await byTag.keys({ equals: ["x"] }).toArray(), ["1", "3/job/1.done"]);
   assert.is(runs, 3);
 });
 

@@ -150,7 +150,7 @@ test("the steps for an index are no reason for a segment, but its creation and i
     const entries = [...indexSlices, "create" as const, "drop" as const]
       .map((op) => encodeIndexCommand({ op, prefix: "", fields: ["a"], flat: false }))
       .map((bytes) => scene.entry("command", frameCommand(header, bytes, indexMachineNumber)));
-    assert.equal(entries.map(isHousekeeping), [true, true, true, true, false, false]);
+    assert.equal(entries.map(isHousekeeping), [true, true, true, true, true, false, false]);
   });
 });
 
