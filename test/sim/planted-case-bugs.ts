@@ -138,7 +138,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
     replace: "const at = key.indexOf(delimiter);",
   },
   {
-    name: "listings: whoever goes on behind a group is given it again",
+    name: "listings: a page that continues after a group repeats that group",
     file: listing,
     find: "const group = last === null ? null : groupOf(last, groups);",
     replace: "const group = last === null || last === query.after ? null : groupOf(last, groups);",
@@ -170,7 +170,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
     replace: 'let range: KeyRange | null = rangeOf({ ...options, start: options.prefix ?? "" });',
   },
   {
-    name: "counts: the first row is none",
+    name: "counts: the first row is not counted",
     file: listing,
     find: "  let found = 0;\n",
     replace: "  let found = -1;\n",
@@ -232,7 +232,7 @@ export const plantedCaseBugs: readonly PlantedBug[] = [
     replace: "const now = `${rows[0]?.createRevision}`;",
   },
   {
-    name: "elections: whoever has a place may proclaim",
+    name: "elections: a candidate that does not lead may proclaim",
     file: sessions,
     find: "transact(transactionOf([holds], operation), options);",
     replace: "transact(transactionOf([holds].slice(1), operation), options);",

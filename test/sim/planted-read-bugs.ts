@@ -42,7 +42,7 @@ export const plantedReadBugs: readonly PlantedBug[] = [
     replace: "if (endMs > 0) {",
   },
   {
-    name: "reads: whoever asks for a revision gets what the node happens to have",
+    name: "reads: a read does not wait for its minimum revision",
     aim: "waiting-reads",
     file: client,
     find: 'if (level !== "local") return this.#readNewest(',
