@@ -401,12 +401,10 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
 
   #txListing(given: GivenQuery): TxListing {
     const source = this.#storedSource(given);
-    const { prefix = "", fields = "", cursor: _, ...asJson } = source.parameters;
-    const parts = Object.entries(asJson).map(([name, json]) => [name, json && JSON.parse(json)]);
     const page = this.#pageOptions(given);
     return {
-      prefix,
-      selection: { ...Object.fromEntries(parts), fields: fields.split(","), reverse: page.reverse },
+      prefix: this.#definition.prefix,
+      selection: { ...source.selection(), reverse: page.reverse },
       pages: (limit, call) => this.#port.keys.list({ ...page, limit, ...call }, source),
     };
   }
@@ -506,9 +504,14 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
 
   /** Selects by the stored values, in which a missing field is null. */
   #storedSource(query: GivenQuery): ListSource {
-    const selection = { ...definitionParameters(this.#definition), ...fieldParameters(query) };
+    const parameters = { ...definitionParameters(this.#definition), ...fieldParameters(query) };
     const cursor = query.cursor ?? undefined;
-    return { path: "/v1/indexes/rows", parameters: { ...selection, cursor } };
+    const selection = (): object => {
+      const { prefix: _, fields = "", ...asJson }: ListSource["parameters"] = parameters;
+      const parts = Object.entries(asJson).map(([name, json]) => [name, json && JSON.parse(json)]);
+      return { ...Object.fromEntries(parts), fields: fields.split(",") };
+    };
+    return { path: "/v1/indexes/rows", parameters: { ...parameters, cursor }, selection };
   }
 }
 

@@ -209,7 +209,7 @@ export class Job<T = Uint8Array, R = unknown> {
       }
       const call = { signal: checkOptions("transact", options).signal };
       return transact(transaction, {
-        ...{ txn: port.txn, call, closing: port.closing },
+        ...{ txn: port.txn, call, layout: port.layout, closing: port.closing },
         checkWriter: checkWriterOfTransaction,
         onRepeat: (reason) => repeats.note(reason),
         commit: async (run, result) => {

@@ -9,7 +9,7 @@
  *    function is also *watched*. If this program writes its keys during a run, the next run begins after a *quiet time*. Another
  *    writer would write in that time too, or miss the run. If the writes come only during the runs, the repeats end.
  *
- * The context also tells a run which keys its function has read past the transaction (`tx-reads.ts`).
+ * The context also tells a run which keys its function has read past the transaction (`reads-past.ts`).
  */
 
 import type { ClientOrigin } from "../requests/endpoints.ts";
@@ -18,6 +18,7 @@ import { KvError } from "../values/error.ts";
 import type { Selection } from "../values/selection.ts";
 import { pause } from "../values/time.ts";
 import { textOfKey } from "./call-order.ts";
+import type { ReadsPast } from "./reads-past.ts";
 import type { TransactionJson } from "./transaction.ts";
 
 /** The keyspace of a client. */
@@ -41,6 +42,8 @@ export interface RunReads {
   noteWrite(write: KeyWrite, isOwn: boolean): string | undefined;
   /** The function has read a key past its transaction. A missing key has the revision 0. */
   noteRead?(key: string, revision: number): void;
+  /** Set if the reads past the transaction are conditions of its commit. */
+  readonly past?: ReadsPast | null;
 }
 
 export interface GuardTerms {

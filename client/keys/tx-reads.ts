@@ -5,10 +5,12 @@
  * A list of the nodes shows an overdue key until the sweep, but a condition that names the key deletes it. So the run names each listed
  * key that may be overdue. Its later requests name the listed key that expires first.
  *
- * A function may read a key past `tx`, and overwrite it through `tx`. That read becomes a condition too, or the update could be lost.
+ * A function may read a key past `tx`, and overwrite it through `tx`. Even in a step, that read becomes a condition, or the update
+ * could be lost. `reads-past.ts` has the other reads past `tx`.
  */
 
 import type { CallOptions } from "../requests/options.ts";
+import type { RequestPort } from "../requests/port.ts";
 import { notOfNode } from "../requests/reply.ts";
 import { entryOfJson, overdueTtlMs, type Entry, type JsonEntry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
@@ -16,11 +18,12 @@ import { isSelected, type Selection } from "../values/selection.ts";
 import type { QueryResponse } from "../wire/query.ts";
 import { onlyRevision, type Page } from "./listing.ts";
 import { onBehalfOf, type KeyWrite, type RunReads } from "./own-writes.ts";
+import { ReadsPast } from "./reads-past.ts";
 import type { Condition, Transaction } from "./transaction.ts";
 
 /** The nodes have these limits for the conditions of a transaction, and for the keys in its lists. */
 export const readsMax = 128;
-const listedKeysMax = 1_000;
+export const listedKeysMax = 1_000;
 /** If overdue keys have taken places in a list, the next request asks for this number of further keys. */
 const relistedKeysMore = 128;
 /** A step may scan any number of keys past `tx`. The run remembers the last ones. */
@@ -47,6 +50,8 @@ export interface ReadTerms {
   readonly txn: NewTransaction;
   /** The options of the reads. */
   readonly call: CallOptions;
+  /** If this is given, all reads past `tx` are conditions of the commit. */
+  readonly layout?: RequestPort["layout"] | undefined;
 }
 
 export class TxReads implements RunReads {
@@ -56,6 +61,7 @@ export class TxReads implements RunReads {
   stated: readonly Condition[] = [];
   /** Set if a read has found that an earlier one is out of date. */
   isStale = false;
+  readonly past: ReadsPast | null;
   readonly #txn: NewTransaction;
   readonly #call: CallOptions;
   /** The keys that the function has asked for. */
@@ -82,22 +88,28 @@ export class TxReads implements RunReads {
   #wanted: { readonly keys: Set<string>; readonly done: Promise<void> } | null = null;
   #lastRequest: Promise<unknown> = Promise.resolve();
 
-  constructor({ txn, call }: ReadTerms, last?: TxReads) {
+  constructor({ txn, call, layout }: ReadTerms, last?: TxReads) {
+    this.past = layout === undefined ? null : new ReadsPast(layout);
     this.#txn = txn;
     this.#call = call;
     this.#likely = last ? [...last.#asked].slice(0, readsMax) : [];
     this.#writtenPast = last ? last.#writtenPast : new Set();
   }
 
-  /** The conditions for a commit that overwrites these keys. The conditions for reads past `tx` and for deadlines get the room that is left. */
-  conditionsFor(overwritten: readonly string[]): Condition[] {
-    const all = [...this.conditions];
+  /** The conditions for a commit that overwrites these keys. The conditions for these keys and for deadlines get the room that is left. */
+  conditionsFor(overwritten: readonly string[], past: readonly Condition[] = []): Condition[] {
+    const all = this.conditions.concat(past);
     for (const key of this.#readPast.size === 0 ? [] : new Set(overwritten)) {
       const revision = this.#readPast.get(key)?.revision;
       if (revision !== undefined) all.push({ key, revision });
     }
     for (const { entry } of this.#firstToExpire.values()) all.push(conditionOf(entry));
     return all.slice(0, Math.max(this.conditions.length, readsMax - this.stated.length));
+  }
+
+  /** The number of keys that further lists may have. */
+  get keysLeft(): number {
+    return listedKeysMax - this.#listedCount;
   }
 
   countOfReadsPast(key: string): number {
@@ -130,6 +142,7 @@ export class TxReads implements RunReads {
     const { keys, isDeletion } = write;
     forget(this.#fetched, keys);
     if (isOwn) forget(this.#readPast, keys);
+    if (isOwn) this.past?.noteWrite(write);
     if (typeof keys !== "string") return this.keyChangedBy(write);
     const mayEnter = !isDeletion && this.#isIndexed(keys);
     if (mayEnter && isOwn) this.#writtenPast.add(keys);
@@ -201,7 +214,7 @@ export class TxReads implements RunReads {
     return this.#inTurn(async () => {
       this.#checkRoomFor(1);
       this.#fetched.clear();
-      const room = listedKeysMax - this.#listedCount;
+      const room = this.keysLeft;
       const { entries, revisions } = await onBehalfOf(undefined, () =>
         this.#liveEntries(listing, Math.min(limit, room + 1)),
       );
@@ -226,7 +239,7 @@ export class TxReads implements RunReads {
   ): Promise<Entry[]> {
     return this.#inTurn(async () => {
       this.#fetched.clear();
-      const room = listedKeysMax - this.#listedCount;
+      const room = this.keysLeft;
       const response = await onBehalfOf(undefined, () => ask(Math.max(1, room), this.#call));
       if (response.conditions === undefined) throw notOfNode();
       const conditions = response.conditions as readonly ScannedRange[];

@@ -2,6 +2,7 @@
 
 import { badArgument, KvError } from "../values/error.ts";
 import type { OwnWrites } from "./own-writes.ts";
+import { nameIn } from "./send-transaction.ts";
 import {
   checkSameClient,
   partsOfCommit,
@@ -10,12 +11,21 @@ import {
   type Transaction,
 } from "./transaction.ts";
 import { changesUnder, TxOverwrites, type Read } from "./tx-overwrites.ts";
-import { readsMax, TxReads, type NewTransaction, type ReadTerms } from "./tx-reads.ts";
+import {
+  listedKeysMax,
+  readsMax,
+  TxReads,
+  type NewTransaction,
+  type ReadTerms,
+} from "./tx-reads.ts";
 import { Tx } from "./tx.ts";
 
 /** The nodes have this limit. */
 const operationsMax = 128;
 const notApplied = { outcome: "not_applied" } as const;
+
+export const outsideAdvice =
+  'give a read that is no part of the transaction the option `level: "linearizable"`';
 
 type Builder = Transaction<[], [], false>;
 
@@ -47,6 +57,9 @@ export class TxRun {
   #openReads = 0;
   #checkedWrites = 0;
   #hasEnded = false;
+  /** The conditions for the reads past `tx`. Null if a commit has no room for them. */
+  #past: readonly Condition[] | null = [];
+  readonly #isAfterExcess: boolean;
 
   /** `last` is the run that has had a conflict. */
   constructor(terms: RunTerms, last?: TxRun) {
@@ -54,6 +67,7 @@ export class TxRun {
     this.#ownWrites = terms.ownWrites;
     this.#txn = terms.txn;
     this.#own = terms.txn();
+    this.#isAfterExcess = last !== undefined && last.#past === null;
   }
 
   /** Resolves to null if the function has to run again. If it returns its `tx`, as `(tx) => tx.do(…)` does, it has no result. */
@@ -71,6 +85,7 @@ export class TxRun {
           notApplied,
         );
       this.#checkSize();
+      if (!this.#coverReadsPast()) return null;
       return { result: result === tx ? undefined : result };
     } catch (error) {
       if (this.reads.isStale) return null;
@@ -88,21 +103,40 @@ export class TxRun {
     throw new KvError("too_large", detail, notApplied);
   }
 
+  /** False if the function has to run again. It may have filled a cache, so only a second excess throws `too_large`. */
+  #coverReadsPast(): boolean {
+    const { past, conditions: read, keysLeft } = this.reads;
+    if (past === null || past.isEmpty) return true;
+    const { conditions, operations } = this.#own[partsOfCommit];
+    const first = read[0] ?? conditions[0] ?? operations[0];
+    const room = { conditions: readsMax - read.length - conditions.length, keys: keysLeft };
+    this.#past = past.conditions(first && nameIn(first), room);
+    if (this.#past !== null || !this.#isAfterExcess) return this.#past !== null;
+    const detail = `a transaction has at most ${readsMax} reads and ${listedKeysMax} listed keys. Reads through the client count too, with all keys of their range; read through \`tx\`, or before the transaction, or ${outsideAdvice}`;
+    throw new KvError("too_large", detail, notApplied);
+  }
+
+  get hasReadsPast(): boolean {
+    return Boolean(this.#past?.length);
+  }
+
   get writes(): readonly AnyOperation[] {
     return this.#own[partsOfCommit].operations;
   }
 
-  /** Whether the function has only read. Its last request has then confirmed all its reads. */
-  get hasOnlyReads(): boolean {
+  /** Whether the function has only read, and its last request has confirmed all its reads. */
+  get needsNoCommit(): boolean {
     const { conditions, operations } = this.#own[partsOfCommit];
-    return conditions.length + operations.length === 0;
+    const past = this.#past?.length ?? 0;
+    const isOneInstant = past === 0 || past + this.reads.conditions.length === 1;
+    return isOneInstant && conditions.length + operations.length === 0;
   }
 
   get #conditionsOfReads(): Condition[] {
     const overwritten = this.writes.flatMap((each) =>
       each.op === "put" || each.op === "delete" ? each.key : [],
     );
-    return this.reads.conditionsFor(overwritten);
+    return this.reads.conditionsFor(overwritten, this.#past ?? []);
   }
 
   /** The writes of the function, with its reads as conditions. */

@@ -22,6 +22,7 @@ import {
 } from "./transaction.ts";
 import { changes, changesUnder, isDeletion, type Read } from "./tx-overwrites.ts";
 import type { TxListing } from "./tx-reads.ts";
+import { onBehalfOf } from "./own-writes.ts";
 import type { TxRun } from "./tx-run.ts";
 
 /** Names the methods by which `Tx` uses a store or an index. */
@@ -176,7 +177,9 @@ export class Tx {
         throw wrongUse("`list` cannot show the writes of its transaction; list before you write");
       const items: Item[] = [];
       const list = (each: TxListing, max = limit) => this.#run.reads.list(each, max);
-      for (const entry of await (listing.entries?.(list) ?? list(listing))) {
+      // An index may read samples, which decide nothing that the function sees.
+      const entries = onBehalfOf(undefined, () => listing.entries?.(list) ?? list(listing));
+      for (const entry of await entries) {
         this.#run.overwrites.noteRead(read, entry.key, []);
         const item = await listing.itemOf(entry);
         if (item !== null) items.push(item);

@@ -161,8 +161,8 @@ for (const [name, way] of Object.entries(ways)) {
       await n.put("a", 0);
       await way(lab, async (tx) => {
         const a = (await read())?.value ?? NaN;
-        // Neither of these is a conflict: the commit does not overwrite `b`, and `c` is the function's own write.
-        await Promise.all([n.get("b"), n.get("c")]);
+        // Neither of these is a conflict: `b` is outside the transaction, and `c` is the function's own write.
+        await Promise.all([n.get("b", name === "step" ? {} : { level: "lease" }), n.get("c")]);
         await Promise.all([elsewhere(() => n.incr("b")), n.incr("c")]);
         if (++runs <= 3) await elsewhere(() => n.incr("a"));
         if (read === reads[0]) tx.when({ key: "n/a", exists: true });
