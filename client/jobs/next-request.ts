@@ -6,7 +6,8 @@
  *   2. If the caller cannot wait any longer, the retries continue without the caller, and the client gives the jobs back.
  *   3. If the lease of a last attempt has ended meanwhile, so that the job has failed, the client moves it back to its queue.
  *
- * A header asks for a wait. It is no part of the fingerprint, so a retry omits it. The request that accepts an offer (`offers.ts`) follows the same steps.
+ * A header asks for a wait. It is no part of the fingerprint, so a retry omits it.
+ * A held claim that may get an offer, and the request that accepts one, follow the same steps (`offers.ts`).
  */
 
 import type { Call, Reply } from "../requests/call.ts";
@@ -27,8 +28,8 @@ interface NextRequest extends Pick<HeldJob, "path" | "ttlMs"> {
   readonly take: number;
   /** The time for which the node may hold the request if no job is due. Default: 0. */
   readonly waitMs?: number;
-  /** Set if the request accepts this offer. */
-  readonly offer?: JobOffer;
+  /** Set if the request accepts this offer. With `waitMs`, it first waits for it. */
+  readonly offer?: JobOffer | undefined;
   /** Sends the request for the time of one call. */
   readonly send: (
     call: JobWriteCall & Pick<Call, "onDoubt" | "waitMs">,
@@ -44,6 +45,8 @@ interface NextResponse {
   readonly jobs: HeldJob[];
   /** No job was due when the request arrived. */
   readonly waited: boolean;
+  /** The wait has ended with an offer. */
+  readonly offered: boolean;
 }
 
 export async function requestNext(port: TakingPort, request: NextRequest): Promise<NextResponse> {
@@ -52,7 +55,7 @@ export async function requestNext(port: TakingPort, request: NextRequest): Promi
   const from = thisMoment();
   const effect = new CallEffect();
   // The wait for the offer may have taken a job.
-  if (offer) effect.mark();
+  if (offer && waitMs === 0) effect.mark();
   let hasDoubt = false;
   const onDoubt = (): void => {
     hasDoubt = true;
@@ -62,23 +65,25 @@ export async function requestNext(port: TakingPort, request: NextRequest): Promi
   const post = { ...json, headers: { ...json.headers, "KV-Steps": String(stepsVersion) } };
   const keyed = offer ? withKey(acceptingCall(request), offer.key) : withKey(post, port.newKey());
   const plain = { ...keyed, onDoubt };
-  const wait = waitMs > 0 && { "KV-Wait": `${waitMs}ms` };
+  const wait = waitMs > 0 && { "KV-Wait": `${waitMs}ms`, ...(offer && { "KV-Take": "1" }) };
   const ask = async (until: AbortSignal, call = plain): Promise<NextResponse> => {
     const reply = await effect.of(send(call, until));
-    const { finished, jobs, failed, waited, ageMs } = jsonOf(reply);
+    const { finished, jobs, failed, waited, offered, ageMs } = jsonOf(reply);
     if (!Array.isArray(jobs) || jobs.length > take) throw notOfNode("unknown");
     if (Array.isArray(failed))
       await Promise.all(failed.map((id) => restoreFailed(port, { path, ttlMs }, String(id))));
     // The lease of an offered job has begun before this request.
     const since = typeof ageMs === "number" ? momentBefore(from, ageMs) : from;
     const held = jobs.map((job) => heldJobOf(job, { path, ttlMs, from: since }));
-    return { finished, jobs: held, waited: waited === true };
+    return { finished, jobs: held, waited: waited === true, offered: offered === true };
   };
   for (let isFirst = true; ; isFirst = false) {
     try {
       if (!isFirst) return await ask(signal);
       const first = { ...plain, headers: { ...plain.headers, ...wait }, waitMs };
       const response = await ask(signal, first);
+      const { offered, waited } = response;
+      if (offered) return { ...(await ask(signal)), offered, waited };
       // A wait without a job stores no result, so an earlier try that is still on its way could take a job.
       const isFinal = waitMs === 0 || !hasDoubt || response.jobs.length > 0;
       return isFinal ? response : await ask(signal);

@@ -7,7 +7,7 @@
  *   3. If the caller has aborted during a claim, the job is given back, and the try does not count.
  *
  * A worker that has just had a job begins with a *held* claim, which waits briefly at the node. So its next job needs no further round trip.
- * An idle worker waits for an *offer* in step 1 (`offers.ts`), so that step 2 overlaps with the add.
+ * An idle worker waits for an *offer* in step 1 (`offers.ts`), so that step 2 overlaps with the add. A held claim that has waited gets an offer too.
  */
 
 import { CallEffect } from "../values/call-effect.ts";
@@ -45,8 +45,10 @@ interface Taking {
 const pollMs = 500;
 /** After this number of claims in a row that get no job although one is due, the client pauses. */
 const emptyClaimsMax = 8;
-/** An abort waits for a held claim, and a worker that freezes meanwhile may get a job. So the wait is short. */
+/** An abort waits for a held claim. So the wait is short. */
 const heldMsMax = 250;
+/** Without offers, a worker that freezes during a held claim may get a job. A node in the same process freezes with it. */
+const heldMsWithoutOffers = 10;
 /** The client counts the wait as a part of the lease. It takes at most this part, so that a job needs no renewal before it begins. */
 const heldLeasePart = 1 / 6;
 
@@ -139,13 +141,17 @@ async function requestJob(
   const request = { path, ttlMs, finish: [], take: 1, send: port.claim, signal, endMs };
   if (typeof sign === "object")
     return offers?.accepted(requestNext(port, { ...request, offer: sign }));
+  const ask = async (waitMs: number, offer?: JobOffer) => {
+    const response = await requestNext(port, { ...request, waitMs, offer });
+    if (response.waited) onNone?.();
+    return response;
+  };
+  const heldMs = sign === "held" ? Math.min(heldMsMax, Math.floor(heldLeasePart * ttlMs)) : 0;
+  if (heldMs > 0 && offers?.isOnForHeld === true)
+    return offers.held(ask(heldMs, { key: port.newKey() }));
   try {
-    const waitMs = sign === "held" ? Math.min(heldMsMax, Math.floor(heldLeasePart * ttlMs)) : 0;
-    if (!port.support.isRefused) {
-      const { jobs, waited } = await requestNext(port, { ...request, waitMs });
-      if (waited) onNone?.();
-      return jobs[0];
-    }
+    const waitMs = port.isInProcess === true ? heldMs : Math.min(heldMs, heldMsWithoutOffers);
+    if (!port.support.isRefused) return (await ask(waitMs)).jobs[0];
   } catch (error) {
     // A proxy may admit only the paths that it knows.
     if (isOutage(error) || !port.support.isForSome(error)) throw error;

@@ -234,6 +234,10 @@ const offerHeaders = {
     waitHeader(offerWaitMsMax),
     `Maximum time to wait for a job, at most ${offerWaitMsMax}ms. Without it, the request accepts an offer.`,
   ),
+  "KV-Take": documented(
+    countField(1, 1),
+    `With a \`KV-Wait\` of at most ${takeWaitMsMax}ms: the response has a job that comes at once, and any later job is offered.`,
+  ),
 };
 
 const missingKey = badRequest(
@@ -246,7 +250,11 @@ const offered = jsonKind(
   namedObject("OfferedJob", {
     isDue: optionalField(v.boolean(), "With `KV-Wait`: whether a job is due or offered."),
     offered: optionalField(v.boolean(), "With `KV-Wait`: whether the node is taking a job."),
-    jobs: optionalField(v.array(takenJob), "Without `KV-Wait`: at most one job."),
+    jobs: optionalField(
+      v.array(takenJob),
+      "Without `KV-Wait`, or with `KV-Take`: at most one job.",
+    ),
+    waited: optionalField(v.boolean(), "With `KV-Take`: true if no job was due at first."),
     ageMs: optionalField(natural, "The part of the job's lease that has passed."),
     failed: failedIds,
   }),
@@ -265,16 +273,20 @@ const offerJob = operation({
   headers: offerHeaders,
   answer: offered,
   async run(_, { queue, ttl }, call) {
-    const wait = headerValue(call, "KV-Wait", offerHeaders);
+    const take = headerValue(call, "KV-Take", offerHeaders);
+    if (!take.ok) return take;
+    const wait = headerValue(call, "KV-Wait", take.value === null ? offerHeaders : exchangeHeaders);
     if (!wait.ok) return wait;
     const terms = { queue, leaseMs: ttl, gone: call.requester.disconnectSignal() };
-    const { offers } = jobsOf(call);
-    if (wait.value !== null) {
-      if (call.once.idempotencyKey === undefined) return missingKey;
-      const found = await offers.wait(terms, wait.value, call.once);
+    const [queues, waitMs] = [jobsOf(call), wait.value];
+    if (waitMs !== null && call.once.idempotencyKey === undefined) return missingKey;
+    if (waitMs !== null && take.value === null) {
+      const found = await queues.offers.wait(terms, waitMs, call.once);
       return found.ok ? offered.make(found) : found;
     }
-    const done = await offers.accept(terms, call.once);
+    const done = await (waitMs === null
+      ? queues.offers.accept(terms, call.once)
+      : queues.offers.claim(terms, () => queues.hold(terms, waitMs), call.once));
     return done.ok ? offered.make({ ...done, jobs: done.jobs.map(takenJobJson) }) : done;
   },
 });

@@ -6,11 +6,16 @@
  *   3. While both entries are replicated, the worker *accepts* with the same key. That request gets the result of the take.
  *   4. If no such request comes within `acceptMs`, the node gives the job back. No worker has seen the token, so no attempt is used.
  *
+ * A worker that has just had a job sends a *held claim* in step 1. If a job comes within `promptMs`, that request has shown that
+ * the worker runs, and gets the job itself. A later job is offered, whatever its kind.
+ *
  * A request may also accept on another node, or too late. It gets the stored result of the key, and then competes with step 4:
  * both write a *verdict* under one idempotency key, so only the first counts. So no job is given back while a worker has it.
  *
  * Only the node whose take was executed may respond without a verdict, or give the job back. If that node fails during
  * these steps, the worker accepts on another node. If the worker is gone too, the job returns after its lease.
+ * That attempt counts, because the log is the same as if the worker had accepted and begun. To tell the two apart, the handler would
+ * have to wait until the acceptance is replicated, which is the second round.
  */
 
 import { scopedTo } from "../../../api/access/key-scope.ts";
@@ -30,6 +35,8 @@ import { waitingTakesOn } from "./waiting-takes.ts";
 export const acceptMs = 250;
 /** A shorter lease could end before the job is given back. */
 const leaseMsMin = 4 * acceptMs;
+/** About the time of a round. A worker may freeze during any take for that long. */
+const promptMs = 10;
 const returnTriesMax = 20;
 
 const never = new AbortController().signal;
@@ -37,6 +44,11 @@ const verdictFingerprint = new Uint8Array(32);
 const clockOf = ({ clock }: ReplicaAccess) => clock;
 
 type OfferTerms = Pick<AskedJobs, "queue" | "leaseMs" | "gone">;
+
+/** `waited` says that the queue had no job to take at first. */
+export type HoldEnd = Result<{ readonly isDue: boolean; readonly waited: boolean | undefined }>;
+
+type Accepted = Result<{ jobs: TakenJob[]; failed?: string[] | undefined; ageMs?: number }>;
 
 interface Offer {
   /** Resolves to null unless this node has executed the take. */
@@ -90,6 +102,31 @@ export class JobOffers {
     }
   }
 
+  /** Steps 1 and 2 for a held claim. `hold` waits for a job. */
+  async claim(
+    terms: OfferTerms,
+    hold: () => Promise<HoldEnd>,
+    once: JobWrite,
+  ): Promise<Accepted & { readonly offered?: true; readonly waited?: boolean | undefined }> {
+    const { replica } = this.#node;
+    // If the response is lost, a node of 2.0.0 would reject the retry.
+    if (!replica.hasFeature("release-3")) return { ok: true, jobs: [] };
+    const beganMs = replica.logTime.ms;
+    const found = await hold();
+    if (!found.ok) return found;
+    const { isDue, waited } = found;
+    if (isDue && replica.logTime.ms - beganMs > promptMs) {
+      this.#offer(terms, once);
+      return { ok: true, jobs: [], offered: true, waited };
+    }
+    let isStored = false;
+    const asked = { ...oneJob(terms), onStored: () => void (isStored = true) };
+    const taken = await this.#exchange.run(asked, { ...once, isOnlyRetry: !isDue });
+    // An earlier try may have got an offer.
+    if (isStored) return this.accept(terms, once);
+    return taken.ok ? { ok: true, jobs: taken.jobs, failed: taken.failed, waited } : taken;
+  }
+
   #offer(terms: OfferTerms, once: JobWrite): void {
     const name = nameOf(terms, once);
     if (this.#open.has(name)) return;
@@ -127,10 +164,7 @@ export class JobOffers {
   }
 
   /** Step 3. If no offer was made with the key, it takes a due job. `ageMs` is the part of the lease that has passed. */
-  async accept(
-    terms: OfferTerms,
-    once: JobWrite,
-  ): Promise<Result<{ jobs: TakenJob[]; failed?: string[] | undefined; ageMs?: number }>> {
+  async accept(terms: OfferTerms, once: JobWrite): Promise<Accepted> {
     const name = nameOf(terms, once);
     const offer = this.#open.get(name);
     this.#open.delete(name);

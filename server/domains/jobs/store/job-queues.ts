@@ -52,7 +52,7 @@ import { tokensFrom } from "../../../state/earlier/job-additions.ts";
 import { reusedIdIn } from "../state/reused-ids.ts";
 import { JobExchange, type AskedJobs, type Exchanged } from "./job-exchange.ts";
 import { finishOf, hasToken, tokenInResults, withdrawalOf } from "./job-moves.ts";
-import { JobOffers } from "./job-offers.ts";
+import { JobOffers, type HoldEnd } from "./job-offers.ts";
 import { JobSearch, type Waiting } from "./job-search.ts";
 import { addOccurrence } from "./schedules.ts";
 import { waitingTakesOn } from "./waiting-takes.ts";
@@ -160,16 +160,21 @@ export class JobQueues {
     return found ?? { ok: true, isDue: false };
   }
 
-  /**
-   * Takes jobs as `exchange` does, but waits until a job is due or on its way (`server/domains/jobs/store/waiting-takes.ts`). If none comes,
-   * nothing is written. `waited` says that the queue had no job to take at first.
-   */
+  /** Takes jobs as `exchange` does, but waits for one. If none comes, nothing is written. */
   async takeWaiting(
     asked: AskedJobs,
     waitMs: number,
     once: JobWrite,
   ): Promise<Exchanged & { readonly waited?: boolean | undefined }> {
-    const { queue, gone } = asked;
+    const found = await this.hold(asked, waitMs);
+    if (!found.ok) return found;
+    // Without a job there is nothing to write, unless an earlier try of the request has taken jobs.
+    const taken = await this.exchange.run(asked, { ...once, isOnlyRetry: !found.isDue });
+    return { ...taken, waited: found.waited };
+  }
+
+  /** Waits until a job is due or on its way (`server/domains/jobs/store/waiting-takes.ts`). */
+  async hold({ queue, gone }: Pick<AskedJobs, "queue" | "gone">, waitMs: number): Promise<HoldEnd> {
     const waiting = waitingTakesOn(this.#node.replica).add(queue, waitMs);
     let waited = false;
     const onNone = (): void => void (waited = true);
@@ -187,9 +192,7 @@ export class JobQueues {
       if (found === false && !waited && !gone.aborted) found = await search(0, gone);
       if (typeof found !== "boolean" && !found.ok) return notApplied(found);
       const isDue = typeof found === "boolean" ? found : found.isDue;
-      // Without a job there is nothing to write, unless an earlier try of the request has taken jobs.
-      const taken = await this.exchange.run(asked, { ...once, isOnlyRetry: !isDue });
-      return { ...taken, waited: waited || undefined };
+      return { ok: true, isDue, waited: waited || undefined };
     } finally {
       leave();
       gone.removeEventListener("abort", leave);

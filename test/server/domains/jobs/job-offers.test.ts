@@ -6,15 +6,18 @@ import { acceptMs } from "../../../../server/domains/jobs/store/job-offers.ts";
 import { JobScene, testScene, type JobJson } from "./job-scene.ts";
 
 /** `json` is null while the node holds the request. */
-async function wait(scene: JobScene, key = "k", body = {}) {
+async function wait(scene: JobScene, key = "k", body = {}, more = {}) {
   // The first request of a node has another view of the store, in which no later request finds its offer.
   await scene.count("mail");
   const held = { json: null as JobJson | null };
-  const headers = { "kv-wait": "10s", "idempotency-key": key };
+  const headers = { "kv-wait": "10s", "idempotency-key": key, ...more };
   void scene.ask("POST", "mail/offer", body, headers).then(({ json }) => (held.json = json));
   await scene.run(0);
   return held;
 }
+
+const hold = (scene: JobScene) => wait(scene, "k", {}, { "kv-wait": "250ms", "kv-take": "1" });
+const valuesOf = (json: JobJson | null) => ((json ?? {})["jobs"] as JobJson[]).map((job) => job["value"]);
 
 async function add(scene: JobScene, value: string, more = {}): Promise<void> {
   await scene.add("mail", value, more);
@@ -99,6 +102,43 @@ testScene("a job that is accepted before its return is committed stays taken", a
   assert.equal(await scene.count("mail"), [0, 1]);
 });
 
+testScene("a held claim gets a job that comes at once, and keeps it", async (scene) => {
+  const held = await hold(scene);
+  await add(scene, "one");
+  await scene.run(2 * acceptMs);
+  assert.equal([valuesOf(held.json), scene.store.writes], [["one"], 2]);
+});
+
+testScene("a held claim that has waited gets an offer", async (scene) => {
+  const held = await hold(scene);
+  await scene.run(50);
+  await add(scene, "one");
+  assert.equal([held.json, scene.store.writes], [{ jobs: [], offered: true, waited: true }, 2]);
+  assert.equal(await accept(scene), ["one 1"]);
+});
+
+testScene("a held claim without a job writes nothing", async (scene) => {
+  const held = await hold(scene);
+  await scene.run(250);
+  assert.equal([held.json, scene.store.writes], [{ jobs: [], waited: true }, 0]);
+});
+
+testScene("a repeated held claim accepts the offer to its first try", async (scene) => {
+  await hold(scene);
+  await scene.run(50);
+  await add(scene, "one");
+  await add(scene, "two");
+  const again = await hold(scene);
+  await scene.run(2 * acceptMs);
+  assert.equal([valuesOf(again.json), await scene.count("mail")], [["one"], [1, 1]]);
+});
+
+test("a held claim takes no job while its retry could reach a node of 2.0.0", async () => {
+  const scene = new JobScene({ featuresOf: "2.0.0" });
+  await add(scene, "one");
+  assert.equal([valuesOf((await hold(scene)).json), await scene.count("mail")], [[], [1, 0]]);
+});
+
 testScene("an older request that only reads is told first", async (scene) => {
   const reading = scene.ok("GET", "mail/due?wait=10s");
   await scene.run(0);
@@ -141,6 +181,8 @@ testScene("a wait without a key, or with a wrong time, is rejected", async (scen
   for (const [headers, field] of [
     [{ "kv-wait": "1s" }, "idempotency-key"],
     [{ "kv-wait": "61s", "idempotency-key": "k" }, "kv-wait"],
+    [{ "kv-wait": "251ms", "kv-take": "1", "idempotency-key": "k" }, "kv-wait"],
+    [{ "kv-wait": "250ms", "kv-take": "2", "idempotency-key": "k" }, "kv-take"],
     [{ "kv-wait": "soon", "idempotency-key": "k" }, "kv-wait"],
   ] as const) {
     const { status, json } = await scene.ask("POST", "mail/offer", {}, headers);
