@@ -10,6 +10,7 @@ import {
   type NodeFlags,
   type NodeFlagValues,
 } from "./config/node-flags.ts";
+import { rejectUnreadDirectory, rejectUnreadVariables } from "./unread-settings.ts";
 import { UsageError } from "./process/exit.ts";
 import { printStderr } from "./process/output.ts";
 import { hookNames, type HookName } from "../server/replica/trace/hooks.ts";
@@ -63,6 +64,7 @@ const noPrompt = { KV_NO_REPL: "1" };
 export function setupOf(options: NodeOptions): NodeSetup {
   const { http, log = printStderr, secret, observe, network, logStore, clock } = options;
   const isSingle = options.single === true;
+  const hasHttp = http !== false && (http !== undefined || !isSingle);
   const temporary = isSingle && options.dataDir === undefined ? new TemporaryDirectory() : null;
   const defaults: NodeFlagValues = {
     ...(isSingle && { nodeid: "1", "log-level": "warn" }),
@@ -73,11 +75,12 @@ export function setupOf(options: NodeOptions): NodeSetup {
       if (observe) checkObserver(observe);
       checkSingle({ ...options });
       const flags = { ...defaults, ...flagsOf(options) };
+      rejectUnreadVariables(process.env, { options, hasHttp });
       // An ignored hold would make an upgrade final, so this variable counts even beside options.
       const { KV_FEATURES_OF } = process.env;
       return nodeConfig(flags, { KV_SECRET: secret, KV_FEATURES_OF, ...noPrompt }, isSingle);
     },
-    hasHttp: http !== false && (http !== undefined || !isSingle),
+    hasHttp,
     ...(isSingle && { ownClock: skippingClock(realTime) }),
     ...(temporary && { temporary }),
     print: log,
@@ -163,7 +166,10 @@ export function setupOfService(options: EmbeddedNodeOptions, own: readonly strin
       throw new UsageError(`${cause}; remove \`programFlags\`, or the options of the node`);
     }
     checkNames(options, [...new Set([...optionNames, ...own])]);
-    if (options.id !== undefined || options.single) return setup.config();
+    if (options.id !== undefined || options.single) {
+      rejectUnreadDirectory(process.argv.slice(2), options);
+      return setup.config();
+    }
     const advice =
       "add `id` or `single: true`, or use only the options `keyspace` and `programFlags`, and the options for methods";
     throw new UsageError(`id is missing; ${cause}; ${advice}`);
