@@ -4,7 +4,7 @@ import { connect, KvError, type Lock } from "../../client/client.ts";
 import { partlyApplied, type Failure } from "../../server/store/failure.ts";
 import { holdMsDefault, withFlag, type EnterValues } from "../../server/domains/leases/entering.ts";
 import type { QueueKind } from "../../server/store/sessions.ts";
-import type { DataTarget } from "../../node/config/endpoints.ts";
+import { outerVariables, type DataTarget } from "../../node/config/endpoints.ts";
 import { tokenOption } from "../../node/outbound/access-token.ts";
 import { failureOf, answered } from "../../node/outbound/answers.ts";
 import { HttpTransport } from "../../node/outbound/http-transport.ts";
@@ -42,7 +42,11 @@ export async function runHolding(
   }
   try {
     if (heard.aborted) return heard.reason as number;
-    const [variables, lost] = [variablesOf(question, lock), lock.signal];
+    const variables = {
+      ...variablesOf(question, lock),
+      ...outerVariables({ endpoints, keyspace }),
+    };
+    const lost = lock.signal;
     const { code } = await runCommand(command, { variables, lost, why: () => lossOf(lock) });
     return lost.aborted ? exitCodes.unreachable : code;
   } finally {
@@ -98,6 +102,7 @@ export async function runJob(
       KV_JOB_ID: job.id,
       KV_JOB_ATTEMPT: String(job.attempt),
       KV_JOB_GROUP: job.group ?? "",
+      ...outerVariables({ endpoints, keyspace }),
     },
     input: job.value,
     lost: job.signal,

@@ -48,20 +48,58 @@ export const dataTargetOf = (flags: {
   keyspace: keyspaceOf(flags.keyspace),
 });
 
+export const outerKeyspaceVariable = "KV_OUTER_KEYSPACE";
+export const outerEndpointsVariable = "KV_OUTER_ENDPOINTS";
+
+/**
+ * The variables for a program that runs while kv holds a lock or a job at `target`. A command of kv in that program may mean
+ * the target or the default, so it has to say which.
+ */
+export function outerVariables({ endpoints, keyspace }: DataTarget): NodeJS.ProcessEnv {
+  const builtIn = parseEndpoints(undefined, "");
+  const isBuiltIn = endpoints.some((url) =>
+    builtIn.includes(url.replace("//localhost:", "//127.0.0.1:")),
+  );
+  return {
+    ...(keyspace !== nameOfDefault && { [outerKeyspaceVariable]: keyspace }),
+    ...(!isBuiltIn && { [outerEndpointsVariable]: endpoints.join() }),
+  };
+}
+
+function rejectUnderOuter(variable: string, advice: (outer: string) => string): void {
+  const outer = process.env[variable];
+  if (outer) throw new UsageError(`this command runs under a lock or a job ${advice(outer)}`);
+}
+
 /** The keyspace of the flag, else of `KV_KEYSPACE`, else `default`. */
 export function keyspaceOf(flag: string | undefined): string {
   // An empty name is an error, because `--keyspace "$UNSET"` must not write into `default`.
-  const name = flag ?? process.env["KV_KEYSPACE"] ?? nameOfDefault;
+  const name = flag ?? process.env["KV_KEYSPACE"] ?? defaultKeyspace();
   const problem = keyspaceNameProblem(name);
   if (problem === null) return name;
   throw new UsageError(`${flag === undefined ? "KV_KEYSPACE" : "--keyspace"}: ${problem}`);
 }
 
+function defaultKeyspace(): string {
+  rejectUnderOuter(
+    outerKeyspaceVariable,
+    (name) => `in another keyspace; add --keyspace ${name}, or --keyspace ${nameOfDefault}`,
+  );
+  return nameOfDefault;
+}
+
 /** The endpoints of the flag, else of `KV_ENDPOINTS`, else of the built-in cluster. */
-export const endpointsOf = (flag: string | undefined): string[] =>
-  flag === undefined
-    ? parseEndpoints(process.env["KV_ENDPOINTS"], "KV_ENDPOINTS")
-    : parseEndpoints(flag, "--endpoints");
+export function endpointsOf(flag: string | undefined): string[] {
+  if (flag !== undefined) return parseEndpoints(flag, "--endpoints");
+  const text = process.env["KV_ENDPOINTS"];
+  if (text === undefined) {
+    rejectUnderOuter(
+      outerEndpointsVariable,
+      (list) => `at other endpoints; add --endpoints ${list}, or set KV_ENDPOINTS`,
+    );
+  }
+  return parseEndpoints(text, "KV_ENDPOINTS");
+}
 
 /** A program that embeds a standby has no flags, and reads the variable only before a request over HTTPS. */
 const hasCa = (): boolean => !!process.env["KV_CA_FILE"] || clientCertificates().ca !== undefined;

@@ -1,7 +1,12 @@
 /** Environment variables: detects misspelled variables of kv, and ignores proxy settings. */
 
 import { editDistance } from "../../server/store/format/edit-distance.ts";
-import { connectionFlags, keyspaceFlags } from "./endpoints.ts";
+import {
+  connectionFlags,
+  keyspaceFlags,
+  outerEndpointsVariable,
+  outerKeyspaceVariable,
+} from "./endpoints.ts";
 import { variableOf, type Environment } from "./flag.ts";
 import { nodeFlags } from "./node-flags.ts";
 import { UsageError } from "../process/exit.ts";
@@ -59,6 +64,9 @@ const variables: readonly string[] = [
   "KV_ELECTION_LEASE",
   "KV_JOB_ID",
   "KV_JOB_ATTEMPT",
+  "KV_JOB_GROUP",
+  outerKeyspaceVariable,
+  outerEndpointsVariable,
 ];
 
 /** Kubernetes and Docker set such variables for a service whose name begins with "kv". */

@@ -51,6 +51,22 @@ scenario("commands about data use the keyspace, and leave default empty", async 
   assert.match(await compact(first, ...others), /^0 node 1: .*\nnode 2: .*\nnode 3: /);
 });
 
+scenario("a command under a lock or a job does not fall back to `default`", async (scope) => {
+  const kv = (line: string) => outcomeAt(scope, cluster(), line);
+  const inner = `${commandLineOf("executable").join(" ")} put inner 1`;
+  const under = (keyspace: string, line: string) =>
+    kv(`lock acquire outer --keyspace ${keyspace} -- ${line}`);
+  const advice = /^2 kv: .*add --keyspace mail, or --keyspace default/;
+  await kv("job add outer work --keyspace mail");
+  assert.match(await kv(`job take outer --keyspace mail -- ${inner}`), advice);
+  assert.match(await under("mail", inner), advice);
+  assert.match(await kv("get inner"), /^1 /);
+  assert.match(await under("mail", `${inner} --keyspace mail`), /^0 created/);
+  assert.match(await under("mail", `env KV_KEYSPACE=default ${inner}`), /^0 created/);
+  assert.match(await under("default", inner), /^0 replaced/);
+  assert.is(await kv("del inner").then((text) => text[0]), "0");
+});
+
 scenario("an unknown keyspace is one line and exit code 2", async (scope) => {
   const lines = ["get a", "getdel a", "put a 1", "watch a", "export", "import", "bench", "shell"];
   for (const line of [...lines, "compact", "lock acquire l -- true", "job take q -- true"]) {
