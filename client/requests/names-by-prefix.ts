@@ -45,7 +45,7 @@ export class NamesByPrefix {
 
   /**
    * Deletes each of them as its own `delete` does, and resolves to their number. It takes several requests, and may be repeated after
-   * an error. Rejects with `bad_request` if the prefix is missing or empty.
+   * an error. Rejects with `bad_request` if the prefix is missing, is empty, or ends with a letter or digit.
    */
   async delete(options: CallOptions = {}): Promise<{ readonly deleted: number }> {
     const { signal } = checkOptions(`${this.#kind}.delete`, options);

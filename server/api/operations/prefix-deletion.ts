@@ -21,6 +21,14 @@ export const deletedPrefix = withTraits(
       (prefix) => !isKeyText(prefix),
       (field) => badRequest(`\`${field}\` is empty, too long, or has a NUL; set it`, field),
     ),
+    refusedIf(
+      (prefix) => /[\p{L}\p{M}\p{N}]$/u.test(prefix),
+      (field) =>
+        badRequest(
+          `\`${field}\` ends with a letter or digit, and t/acme would delete t/acme2 too; end it with a separator such as /, or delete each listed name`,
+          field,
+        ),
+    ),
   ),
   { label: "PREFIX" },
 );
@@ -36,7 +44,10 @@ export const prefixDeletion = {
   description:
     "Repeat the request with the `cursor` of its response, until a response has none. With shards, a prefix without a whole shard key needs that on each shard.",
   query: {
-    prefix: documented(deletedPrefix, "The beginning of the names. It must not be empty."),
+    prefix: documented(
+      deletedPrefix,
+      "The beginning of the names. It must end with a separator, such as `/`.",
+    ),
     cursor: optionalField(v.string(), "From the last response."),
   },
   answer: writtenKind("A part is deleted.", deletedPart),

@@ -61,7 +61,7 @@ const requestsOn = (id: string, token: string): Record<string, Request> => ({
   cancelInTransaction: inTransaction({ op: "cancelJob", queue: "q", id }),
   signalInTransaction: inTransaction({ op: "signalJob", queue: "q", id, name: "go" }),
   listQueues: ["GET", "/v1/queues?prefix=q"],
-  deleteQueues: ["DELETE", "/v1/queues?prefix=q"],
+  deleteQueues: ["DELETE", "/v1/queues?prefix=q/"],
   findJobRecords: ["GET", "/v1/job-records?prefix=q"],
 });
 

@@ -42,33 +42,34 @@ testScene("each page size lists every queue once, whatever it has", async (scene
 });
 
 testScene("a deletion needs a prefix, and a cursor of that prefix", async (scene) => {
-  await scene.add("a", "v");
-  const { cursor } = await scene.ok("DELETE", "/v1/queues?prefix=a");
+  await scene.add("a%2F1", "v");
+  const { cursor } = await scene.ok("DELETE", "/v1/queues?prefix=a/");
   for (const kind of ["queues", "streams"])
     for (const query of [
       "",
       "prefix=",
       "prefix=%00",
       "all=true",
-      `prefix=b&cursor=${String(cursor)}`,
+      `prefix=b/&cursor=${String(cursor)}`,
     ])
       assert.is((await scene.ask("DELETE", `/v1/${kind}?${query}`)).status, 400, query);
-  assert.equal(await scene.count("a"), [1, 0]);
+  assert.equal(await scene.count("a%2F1"), [1, 0]);
 });
 
 testScene("a deletion gives up if a program keeps adding jobs", async (scene) => {
   for (let cursor = ""; ;) {
-    await scene.add("a", "v");
-    const { status, json } = await scene.ask("DELETE", `/v1/queues?prefix=a${cursor}`);
+    await scene.add("a%2F1", "v");
+    const { status, json } = await scene.ask("DELETE", `/v1/queues?prefix=a/${cursor}`);
     if (status !== 200) return assert.match(String(json["detail"]), "stop the programs");
     cursor = `&cursor=${String(json["cursor"])}`;
   }
 });
 
 testScene("a repeated request deletes no later stream", async (scene) => {
-  const create = () => scene.ok("POST", "/v1/txn", { then: [{ op: "createStream", stream: "a" }] });
+  const create = () =>
+    scene.ok("POST", "/v1/txn", { then: [{ op: "createStream", stream: "a/1" }] });
   const remove = () =>
-    scene.ok("DELETE", "/v1/streams?prefix=a", undefined, { "idempotency-key": "k" });
+    scene.ok("DELETE", "/v1/streams?prefix=a/", undefined, { "idempotency-key": "k" });
   await create();
   assert.equal(await remove(), { deleted: 1 });
   await create();
@@ -76,10 +77,23 @@ testScene("a repeated request deletes no later stream", async (scene) => {
   assert.is(((await scene.ok("GET", "/v1/streams"))["streams"] as []).length, 1);
 });
 
+testScene("a deletion rejects a prefix that ends within a word", async (scene) => {
+  for (const stream of ["t/acme/a", "t/acme2/a", "chat-1", "u:1"])
+    await scene.ok("POST", "/v1/txn", { then: [{ op: "createStream", stream }] });
+  for (const kind of ["queues", "streams"])
+    for (const prefix of ["t/acme", "t/7", "t/zoë", "t/𐐀"]) {
+      const { status, json } = await scene.ask("DELETE", `/v1/${kind}?prefix=${encodeURI(prefix)}`);
+      assert.is(status, 400, prefix);
+      assert.match(String(json["detail"]), "end it with a separator");
+    }
+  for (const prefix of ["t/acme/", "chat-", "u:"])
+    assert.equal(await scene.ok("DELETE", `/v1/streams?prefix=${prefix}`), { deleted: 1 });
+});
+
 test("during a hold, no search for queues misses one", async () => {
   const scene = new JobScene({ featuresOf: "2.0.0" });
   for (const method of ["GET", "DELETE"])
-    assert.is((await scene.ask(method, "/v1/queues?prefix=a")).json["code"], "not_implemented");
+    assert.is((await scene.ask(method, "/v1/queues?prefix=a/")).json["code"], "not_implemented");
 });
 
 test("a token needs the right on the whole prefix", async () => {
