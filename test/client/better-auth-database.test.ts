@@ -109,6 +109,48 @@ for (const transaction of [false, true]) {
   );
 }
 
+story("a transaction that fails halfway leaves nothing", async (db) => {
+  const failed = db.transaction(async (tx) => {
+    await addUser(tx as DBAdapter, "a");
+    throw new Error("no account");
+  });
+  assert.is(await failed.catch((error: Error) => error.message), "no account");
+  assert.is(await db.count({ model: "user" }), 0);
+});
+
+story(
+  "work beyond the limits of a transaction runs row by row, unless it must be atomic",
+  async (db, kv) => {
+    await addUser(db, "a");
+    const session = { userId: "a", expiresAt: new Date() };
+    await Promise.all(
+      Array.from({ length: 130 }, (_, n) => add(db, "session", { ...session, token: `${n}` })),
+    );
+    const deleteIn = (each: DBAdapter) =>
+      each.transaction((tx) => tx.delete({ model: "user", where: [is("id", "a")] }));
+    const atomic: DBAdapter = database(kv, { transaction: true })(options);
+    assert.is((await kvErrorOf(deleteIn(atomic))).code, "too_large");
+    await deleteIn(db);
+    assert.equal(await allOf(kv.keys({ prefix: "auth/" })), []);
+  },
+);
+
+test("with shards, the first call needs a prefix with a shard key, or no transactions", () =>
+  simulate({ nodes: 1, seeds: 1, keyspace: { shards: 2 } }, async ({ kv }) => {
+    const signUp = (given: DatabaseOptions) =>
+      database(
+        kv,
+        given,
+      )<DBAdapter>({}).transaction(async (tx) => {
+        await addUser(tx as DBAdapter, "a");
+        await add(tx as DBAdapter, "account", { userId: "a", accountId: "a", providerId: "p" });
+      });
+    assert.match((await kvErrorOf(signUp({}))).message, '`prefix: "{auth}/"`');
+    assert.equal(await allOf(kv.keys()), []);
+    await signUp({ prefix: "{auth}/" });
+    await signUp({ transaction: false });
+  }));
+
 story("numeric ids are rejected by name, and kv makes an id that is left to it", async (_, kv) => {
   const withIds = (generateId: unknown): DBAdapter =>
     database(kv)({ advanced: { database: { generateId } } });

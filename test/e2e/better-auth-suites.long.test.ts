@@ -21,7 +21,7 @@ import { connect } from ${JSON.stringify(join(root, "client/client.ts"))};
 const kv = connect(process.env.KV_ENDPOINTS);
 for (const [options, names] of [
   [{}, ["normal", "joins", "uuid", "caseInsensitive", "authFlow", "transactions"]],
-  [{ prefix: "atomic/", transaction: true }, ["authFlow", "transactions"]],
+  [{ prefix: "rows/", transaction: false }, ["authFlow", "transactions"]],
 ]) {
   const adapter = database(kv, options);
   const tests = names.map((name) => suites[name + "TestSuite"]());
@@ -85,7 +85,7 @@ scopedTest("all six suites pass", async (scope) => {
     .map(({ title, failureMessages }) => `${title}: ${failureMessages[0]?.slice(0, 300)}`);
   assert.equal(failures, []);
   const skipped = results.filter(({ status }) => status !== "passed");
-  // The test of a rollback skips itself without `transaction`.
+  // The test of a rollback skips itself with `transaction: false`.
   assert.equal([results.length, skipped.length], [testCount, 1]);
   await cluster.assertSameState();
 });

@@ -6,13 +6,14 @@
  *     → the factory of Better Auth  adds stored names, defaults, ids and joins (`library.ts`)
  *     → `Rows`                      runs queries and transactions on one typed store for each table
  *
- * A row's id is its key. Unique indexes decide races, so the database needs no transaction around a sign-up.
+ * A row's id is its key. Unique indexes decide races, and a transaction keeps a crash from leaving half a sign-up.
  */
 
 import type { Client, OrderBy, Tx } from "../../client.ts";
 import { checkOptions } from "../../requests/option-checks.ts";
 import { wellFormed } from "../../requests/request-parts.ts";
 import { badArgument, KvError } from "../../values/error.ts";
+import { shardKeyOfPrefix } from "../../wire/shard-key.ts";
 import { adapterMethods, loadAdapterFactory } from "./library.ts";
 import type { Adapter, AdapterContext, Row, Target } from "./library.ts";
 import { numericIds, Rows } from "./rows.ts";
@@ -21,7 +22,10 @@ import { queriedName, tablesOf, type Table } from "./tables.ts";
 export interface DatabaseOptions {
   /** The prefix of all keys. Default: `auth/`. */
   readonly prefix?: string;
-  /** Makes the transactions of Better Auth atomic. After a conflict, their hooks run again. Default: false. */
+  /**
+   * Whether the transactions of Better Auth are atomic. After a conflict, their `before` hooks run again. By default they are,
+   * but a deletion beyond the limits of a transaction runs row by row. With true, it rejects with `too_large`.
+   */
   readonly transaction?: boolean;
 }
 
@@ -44,7 +48,8 @@ const config = {
 
 /** The first call of Better Auth creates the missing indexes, which needs the right `admin`. */
 export function database(kv: Client, options: DatabaseOptions = {}): Database {
-  const { prefix = "auth/", transaction = false } = checkOptions("database", options);
+  const { prefix = "auth/", transaction = true } = checkOptions("database", options);
+  const mustBeAtomic = options.transaction === true;
   wellFormed(prefix, "prefix");
   if (typeof transaction !== "boolean")
     throw badArgument("`transaction` must be true or false", "transaction");
@@ -66,6 +71,7 @@ export function database(kv: Client, options: DatabaseOptions = {}): Database {
     const indexes = JSON.stringify([...tables.values()].map((each) => [each.name, each.indexes]));
     if (!indexed.has(indexes)) await new Rows(kv, { prefix, tables }).createIndexes();
     indexed.add(indexes);
+    if (transaction) checkShardKey(kv, prefix);
     return (tx) => (tx === undefined ? plain : adapterIn(tx));
   }
 
@@ -81,21 +87,42 @@ export function database(kv: Client, options: DatabaseOptions = {}): Database {
       async transaction(run: (adapter: object) => Promise<unknown>) {
         if (!transaction) return run(adapter);
         const within = await opened();
+        let hasDeletion = false;
         const runIn = (inner: Adapter) => {
-          const joined = { ...adapter, ...callsOf(() => inner) };
+          const calls = callsOf((method) => {
+            hasDeletion ||= method === "delete" || method === "deleteMany";
+            return inner;
+          });
+          const joined = { ...adapter, ...calls };
           return run({ ...joined, transaction: (nested: typeof run) => nested(joined) });
         };
-        return kv.transact((tx) => runIn(within(tx))).catch(rethrowForBetterAuth);
+        try {
+          return await kv.transact((tx) => runIn(within(tx)));
+        } catch (error) {
+          // A user with many sessions must be able to leave. If such a deletion fails halfway, a repeat finds the rest.
+          const isTooLarge = KvError.is(error, "too_large") && error.outcome !== "unknown";
+          return isTooLarge && hasDeletion && !mustBeAtomic
+            ? run(adapter)
+            : rethrowForBetterAuth(error);
+        }
       },
     };
     return adapter;
   }) as Database;
 }
 
-function callsOf(adapter: () => Adapter | Promise<Adapter>): object {
+/** Call it after a request, which tells the layout. */
+function checkShardKey({ layout }: Client, prefix: string): void {
+  if (layout === null || shardKeyOfPrefix(prefix, layout.depth) !== null) return;
+  const detail =
+    'with shards, the transactions of Better Auth need one shard key; pass `prefix: "{auth}/"`, or `transaction: false`';
+  throw new KvError("cross_shard", detail, { field: "prefix", outcome: "not_applied" });
+}
+
+function callsOf(adapter: (method: string) => Adapter | Promise<Adapter>): object {
   const calls = adapterMethods.map((name) => [
     name,
-    async (given: unknown) => (await adapter())[name](given).catch(rethrowForBetterAuth),
+    async (given: unknown) => (await adapter(name))[name](given).catch(rethrowForBetterAuth),
   ]);
   return Object.fromEntries(calls) as object;
 }
