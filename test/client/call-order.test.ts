@@ -20,10 +20,13 @@ const expect = async (result: Promise<unknown>, expected: unknown, what: string)
   assert.equal(await result, expected, what);
 const done = async (call: Promise<unknown>) => void (await call);
 
+/** With a condition, the put may create its key. */
+const keepOrCreate = { ttl: "keep", ifNoneMatch: Number.MAX_SAFE_INTEGER };
+
 const steps: readonly Step[] = [
   (kv, key, model, n) => (model.set(key, n), done(kv.put(key, String(n)))),
   (kv, key, model, n) => (model.set(key, n), done(kv.put(key, String(n), { ttl: "1h" }))),
-  (kv, key, model, n) => (model.set(key, n), done(kv.put(key, String(n), { ttl: "keep" }))),
+  (kv, key, model, n) => (model.set(key, n), done(kv.put(key, String(n), keepOrCreate))),
   (kv, key, model) => {
     const existed = model.delete(key);
     return expect(
@@ -173,7 +176,7 @@ test("every kind of write stores the bytes and the options of its call", () =>
       options: (key: string) =>
         kv.put(key, small, Object.assign(options, { contentType: `a/${small[0]}` })),
       large: (key: string) => kv.put(key, large),
-      keep: (key: string) => kv.put(key, small, { ttl: "keep" }),
+      keep: (key: string) => kv.put(key, small, keepOrCreate),
       typed: (key: string) => kv.typed(bytes).put(key, small),
       request: (key: string) => kv.request({ method: "PUT", path: `/v1/kv/${key}`, body: small }),
     };

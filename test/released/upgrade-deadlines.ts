@@ -38,7 +38,9 @@ async function atEachNode(
 /** Each writes the value `new`, and must keep the deadline. */
 const keepingWrites = [
   (kv: Client, key: string) => kv.update(key, () => "new"),
-  (kv: Client, key: string) => kv.put(key, "new", { ttl: "keep" }),
+  (kv: Client, key: string) =>
+    // With a condition, the put may create its key.
+    kv.put(key, "new", { ttl: "keep", ifNoneMatch: Number.MAX_SAFE_INTEGER }),
 ];
 
 async function assertDayLeft(kv: Client, key: string, place: string): Promise<void> {

@@ -216,6 +216,12 @@ export const keyRejections: Rejections<"keys"> = {
     field: "ttl",
     text: (_, max) => `there are already ${max} keys with a TTL and leases, the maximum`,
   },
+  noDeadlineToKeep: {
+    code: 60,
+    field: "ttl",
+    text: (name) =>
+      `${name} is missing or has expired, so it has no deadline to keep; to create it, give a time to live or omit "keep"`,
+  },
   rangeTooLarge: {
     code: 5,
     failure: "too_large",

@@ -18,7 +18,8 @@ export interface RejectionReasons {
     | "belowMinimum"
     | "aboveMaximum"
     | "valueTooLong"
-    | "resultsTooLarge";
+    | "resultsTooLarge"
+    | "noDeadlineToKeep";
   readonly leases: "leaseGone" | "leaseFull" | "leasedKeysFull" | "tokenGone";
 }
 

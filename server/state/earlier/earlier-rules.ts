@@ -21,7 +21,7 @@
  * | `job-records` | stores a job as keys | `jobs/` |
  * | `release-3`, which a hold to 2.0.0 lacks too | lets a newer debounced job pass an older one, opens no output in a retry, deletes no progress, and adds one id with and without `idUntil` | `job-returns.ts` |
  * | `queue-parts` | stores the parts of a queue as keys, deletes them with any range, and rejects no collision with a key | `earlier-jobs.ts` |
- * | `release-3` | lets an open output expire | this file |
+ * | `release-3` | lets an open output expire, and creates a missing key by a put that keeps its deadline | this file |
  * | `release-3` | ignores the settings in a write to an existing stream | `stream-settings.ts` |
  * | `release-3` | allows 64 indexes, indexes no deep value, and lets a unique index take an array or an object as null | `shallow-indexes.ts` |
  * | `queue-parts` | creates a strict index that omits all keys with the names of a queue's data | this file |
@@ -57,6 +57,7 @@ export function withEarlierRules(newest: Rules, has: (feature: Feature) => boole
     ...(!has("queue-parts") && { indexes: { ...newest.indexes, queueNames: undefined } }),
     ...(!has("release-3") && {
       outlivesDeadline: () => false,
+      failureOfKeeping: () => null,
       streamOperation: withoutLaterSettings,
       indexes: shallowIndexRules,
     }),

@@ -6,6 +6,7 @@
 
 import type { CommandResult } from "../commands/command.ts";
 import { outlivesDeadline } from "./expire.ts";
+import { failureOfKeeping } from "./kept-deadlines.ts";
 import { putProblem } from "./lease-operations.ts";
 import { remember, sweepRequests } from "./once.ts";
 import { domainTable } from "../../base/domain-tables.ts";
@@ -19,6 +20,7 @@ export interface Rules {
   readonly deadlinesMax: number;
   readonly outlivesDeadline: typeof outlivesDeadline;
   readonly putProblem: typeof putProblem;
+  readonly failureOfKeeping: typeof failureOfKeeping;
 }
 
 export interface DeclaresRules {
@@ -33,6 +35,7 @@ const coreRules: Partial<Rules> = {
   deadlinesMax: Infinity,
   outlivesDeadline,
   putProblem,
+  failureOfKeeping,
 };
 
 /** The rules if every feature is in force. */

@@ -35,7 +35,8 @@ function rowIn(entry: Entry | undefined): Found {
 }
 
 function optionsOf(deadline: Deadline | "keep") {
-  if (deadline === "keep") return { ttl: "keep" };
+  // With a condition, the put may create its key.
+  if (deadline === "keep") return { ttl: "keep", ifNoneMatch: Number.MAX_SAFE_INTEGER };
   if (deadline.kind === "none") return {};
   return deadline.kind === "date" ? { expiresAt: deadline.dateMs } : { ttl: deadline.ttlMs };
 }

@@ -7,7 +7,7 @@
 
 import type { Client, Entry } from "../../../client/client.ts";
 import type { SeededRandom } from "../../../lab/world/random.ts";
-import type { Redis } from "./server.ts";
+import { type Redis, rejected } from "./server.ts";
 
 export const slotMs = 100;
 
@@ -61,7 +61,10 @@ function puts(given: CallArguments): PairedCall[] {
     conditions.map(([word, condition]): PairedCall => ({
       form: `put ${name} ${word}`,
       inKv: (kv) => kv.put(key, value, { ...options, ...condition }).then(() => "OK"),
-      inRedis: (redis) => redis.send(`SET ${key} "${value}" ${words} ${word}`),
+      inRedis: async (redis) =>
+        name === "keep" && word === ""
+          ? ((await redis.send(`SET ${key} "${value}" KEEPTTL XX`)) ?? rejected)
+          : redis.send(`SET ${key} "${value}" ${words} ${word}`),
     })),
   );
 }

@@ -131,6 +131,8 @@ class KeyCaller {
       case "put ttl":
         return kv.put(key, bytes, Object.assign(options, { ttl: "1h" }));
       case "put keep":
+        // With a condition, the put may create its key.
+        options.ifNoneMatch = Number.MAX_SAFE_INTEGER;
         return kv.put(key, bytes, Object.assign(options, { ttl: "keep" }));
       case "put if":
         return kv.put(key, bytes, Object.assign(options, { ifNoneMatch: Number.MAX_SAFE_INTEGER }));

@@ -112,6 +112,33 @@ for (const [name, write] of Object.entries(puts)) {
   });
 }
 
+for (const [name, write] of Object.entries(puts)) {
+  test(`${name} creates no key when it must keep a deadline`, async () => {
+    const { ask } = client();
+    assert.match((await write(ask, { ttl: "keep" })).text, "has no deadline to keep");
+    assert.is((await ask("GET", "/v1/kv/k")).status, 404);
+  });
+}
+
+test("a transaction that knows of the missing key may create it with `keep`", async () => {
+  const keep = { op: "put", key: "k", value: "v", ttl: "keep" };
+  const statusOf = async (body: object) =>
+    (await client().ask("POST", "/v1/txn", asJson(body))).status;
+  const knowing = [
+    { if: [{ key: "k", revision: 0 }], then: [keep] },
+    { then: [{ op: "incr", key: "k", ttl: "1h" }, keep] },
+    { then: [{ op: "delete", key: "k" }, keep] },
+    { then: [{ op: "deleteRange", prefix: "k" }, keep] },
+  ];
+  const blind = [
+    { if: [{ key: "other", revision: 0 }], then: [keep] },
+    { then: [{ op: "touch", key: "k", ttl: "1h" }, keep] },
+    { then: [keep, { op: "delete", key: "k" }] },
+  ];
+  assert.equal(await Promise.all(knowing.map(statusOf)), [200, 200, 200, 200]);
+  assert.equal(await Promise.all(blind.map(statusOf)), [409, 409, 409]);
+});
+
 for (const [name, write] of Object.entries(touches)) {
   test(`${name} removes a time to live, a date and a lease`, async () => {
     for (const [deadline, shownIn] of deadlines) {
