@@ -38,14 +38,13 @@ import { jobAt, type Job } from "./job-record.ts";
 import { fieldsOf, hasBegun } from "./job-state.ts";
 import { type Jobs, jobsIn } from "./job-access.ts";
 import {
-  firstIdIn,
   hasIdUntil,
   idInKeys,
   isDebounced,
   isNewerId,
   jobOfOtherForm,
+  newerIdsOf,
   plainJobOf,
-  rangesOfStem,
   siblingsMax,
   stemOfId,
 } from "./reused-ids.ts";
@@ -157,11 +156,8 @@ export function isOutdated(rows: Rows, job: Job, queue: string): boolean {
   if (!hasIdUntil(job)) return hasMark(job) || hasDebouncedForm(jobs, { ...job, queue });
   if (!isDebounced(job)) return false;
   if (hasMark(job) || hasPlainSuccessor(rows, job, queue)) return true;
-  const ids = [
-    ...[queue, job.queue].flatMap((each) => idsOfId(jobs, each, job.id)),
-    ...rangesOfStem(queue, job.id).flatMap((range) => firstIdIn(rows, range) ?? []),
-  ];
-  return ids.some((id) => isNewerId(id, job.id) && !mayRunBefore(job, jobs.find(queue, id)));
+  const newer = newerIdsOf(rows, jobs, queue, job.id);
+  return newer.some((id) => !mayRunBefore(job, jobs.find(queue, id)));
 }
 
 /** Rule 5. Whether a plain job with the id of a failed job is in `queue`, or has ended after the failure. */

@@ -10,7 +10,8 @@
  * used again after its job is gone, and in other clusters. So the node adds UNIQUE, which it makes like the id of a plain job.
  *
  * A program may *borrow* such an id, which it sees as `uniqueId`, for a job without `idUntil`. That job has the stem too. It is only
- * added while the stem has no unfinished job with `idUntil`, so it never passes for a newer one. Only 2.0.0 and imports break that rule.
+ * added while the stem has no unfinished job with `idUntil`, so it never passes for a newer one. Only 2.0.0 and imports break that rule,
+ * and an id that is only the start of a `uniqueId`.
  */
 
 import { createHash } from "node:crypto";
@@ -111,15 +112,26 @@ function newestSibling(
   return null;
 }
 
-/** The first id with a number among the jobs of a stem, and among their keys. A borrowed id may have a suffix. */
-function firstIdsOf(rows: RowReader, jobs: JobReader, queue: string, stem: string): string[] {
+/** The first ids of the jobs of a stem, and the first ids in their keys. Each list begins with the newest id. */
+function idListsOf(rows: RowReader, jobs: JobReader, queue: string, stem: string) {
   const idAt = jobValueKey(queue, "").length;
   const keys = rows.scan(prefixRange(jobValueKey(queue, stem)), keysOnly());
   const ofKeys = Iterator.from(keys).map(({ key }) => key.slice(idAt).replace(/\..*/s, ""));
-  return [Iterator.from(jobs.idsWith(queue, stem)), ofKeys].flatMap(
-    (ids) => ids.take(siblingsMax).find((id) => idForm.test(id.slice(0, idLength))) ?? [],
-  );
+  return [Iterator.from(jobs.idsWith(queue, stem)), ofKeys].map((ids) => ids.take(siblingsMax));
 }
+
+/** The first id with a number in each list. A borrowed id may have a suffix. */
+const firstIdsOf = (rows: RowReader, jobs: JobReader, queue: string, stem: string): string[] =>
+  idListsOf(rows, jobs, queue, stem).flatMap(
+    (ids) => ids.find((id) => idForm.test(id.slice(0, idLength))) ?? [],
+  );
+
+/** The ids of the jobs with `idUntil` that are newer than `id`, also of failed jobs and of ended jobs that have left a row. */
+export const newerIdsOf = (rows: RowReader, jobs: JobReader, queue: string, id: string): string[] =>
+  [queue, failedQueue(queue)]
+    .flatMap((each) => idListsOf(rows, jobs, each, stemOfId(id)))
+    .flatMap((ids) => ids.filter((each) => isNewerId(each, id)).toArray())
+    .filter((each) => idForm.test(each) && !isBorrowed(rows, jobs, queue, each));
 
 function isBorrowed(rows: RowReader, jobs: JobReader, queue: string, id: string): boolean {
   const job = jobs.find(queue, id) ?? jobs.find(failedQueue(queue), id);

@@ -24,9 +24,18 @@ async function idsBelow(
   prefix: string,
   { limit, afterId }: { readonly limit: number; readonly afterId?: string | undefined },
 ): Promise<string[] | Failure> {
-  const after = afterId ? `${prefix}${afterId.slice(stemOfId(afterId).length)}~` : null;
-  const listed = await node.replica.list({ prefix, after, limit, keysOnly: true, ...local });
-  return listed.ok ? listed.rows.flatMap(({ key }) => reusedIdIn(key) ?? []) : listed;
+  let after = afterId ? `${prefix}${afterId.slice(stemOfId(afterId).length)}~` : null;
+  const ids: string[] = [];
+  // A plain id may begin with the stem, and have another form.
+  for (;;) {
+    const asked = { prefix, after, limit: limit - ids.length, keysOnly: true, ...local };
+    const listed = await node.replica.list(asked);
+    if (!listed.ok) return listed;
+    ids.push(...listed.rows.flatMap(({ key }) => reusedIdIn(key) ?? []));
+    const last = listed.rows[asked.limit - 1];
+    if (last === undefined || ids.length === limit) return ids;
+    after = last.key;
+  }
 }
 
 /** The newest `count` jobs with `idUntil` that have a key with this prefix. */

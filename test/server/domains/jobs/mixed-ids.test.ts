@@ -282,4 +282,37 @@ for (const idUntil of ["taken", "ended"] as const) {
     });
 }
 
+const failAll = async (scene: JobScene) => {
+  while (Number((await scene.count("q"))[0]) > 0) await failNext(scene);
+};
+
+for (const [place, end] of [
+  ["taken", (scene: JobScene) => scene.take("q", { ttl: "1h" })],
+  ["failed", failAll],
+  ["done", values],
+] as const) {
+  test(`a uniqueId that 2.0.0 has taken as an id outdates no job: ${place}`, async () => {
+    const scene = await upgraded(async (held) => {
+      await add(held, "first", "taken");
+      const first = await held.take("q");
+      const { uniqueId } = await add(held, "second", "taken");
+      await held.ok("DELETE", `q/job?id=${String(uniqueId)}`);
+      await held.ok("POST", `q/${String(first?.["token"])}/back`, { retry: false });
+      await held.add("q", "borrower", { id: uniqueId });
+      await end(held);
+    });
+    await scene.ok("POST", "q/retry", { id: "page" });
+    assert.equal(await values(scene), ["first"]);
+  });
+
+  testScene(`the start of a uniqueId outdates no job: ${place}`, async (scene) => {
+    await scene.add("q", "borrower", { id: (await earlierUniqueId(scene, "taken")).slice(0, 36) });
+    await end(scene);
+    await add(scene, "second", "taken");
+    await failNext(scene);
+    await scene.ok("POST", "q/retry", { id: "page" });
+    assert.equal(await values(scene), ["second"]);
+  });
+}
+
 test.run();
