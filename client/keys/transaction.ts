@@ -567,8 +567,11 @@ function resultOf(op: AnyOperation["op"], json: unknown): AnyResult {
     case "cancelJob":
       return { op, cancelled: fields["cancelled"] === true };
     case "get":
-    case "touch":
-      return { op, entry: isJsonRow(json) ? entryOfJson(json) : undefined };
+    case "touch": {
+      // The get of a typed store may be sent as a range (`only-keys.ts`).
+      const row: unknown = Array.isArray(fields["rows"]) ? fields["rows"][0] : json;
+      return { op, entry: isJsonRow(row) ? entryOfJson(row) : undefined };
+    }
     case "delete":
     case "deleteRange":
       return { op, deleted: Number(fields["deleted"]) };

@@ -19,5 +19,8 @@ export const isProgressOrReceipt = (row: {
   (row.contentType === progressType && row.key.includes("/progress/", 1)) ||
   (row.contentType === receiptType && row.key.includes("/imported/", 1));
 
+/** Whether the key has the name of the value of a job. A get shows that value, and a list does not. */
+export const hasNameOfJob = (key: string): boolean => /.\/job\/[\w-]+$/s.test(key);
+
 /** Whether the key has the name of a kept id, a result, steps, a setting, or the value or the state of a job. */
 export const hasNameOfQueueData = (key: string): boolean => untypedForm.test(key);

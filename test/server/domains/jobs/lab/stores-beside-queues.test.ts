@@ -76,13 +76,45 @@ labTest("a store reads and takes a key, but no unfinished job", async (kv) => {
     (await store.get(key))?.value,
     (await store.getMany([key]))[0]?.value,
     await kv.transact((tx) => tx.get(store, key)),
+    (await store.txn().do({ op: "get", key }).commit()).results[0].entry?.value,
   ];
-  assert.equal(await valuesAt("job/7"), [undefined, undefined, undefined]);
-  assert.equal(await valuesAt("job/8"), [2, 2, 2]);
+  assert.equal(await valuesAt("job/7"), [undefined, undefined, undefined, undefined]);
+  assert.equal(await valuesAt("job/8"), [2, 2, 2, 2]);
   assert.is(await store.getAndDelete("job/7"), undefined);
   assert.is((await jobs.get("7"))?.state, "due");
   assert.is((await store.getAndDelete("job/8"))?.value, 2);
   assert.is(await store.getAndDelete("job/8"), undefined);
+});
+
+labTest("an update beside an unfinished job names the collision at once", async (kv) => {
+  const [jobs, store] = [kv.jobs("hr"), kv.typed(json<number>(), "hr/")];
+  await jobs.add("1", { id: "7" });
+  const seen: unknown[] = [];
+  const code = await codeOf(store.update("job/7", (value) => seen.push(value)));
+  assert.equal([code, seen, (await jobs.get("7"))?.state], ["conflict", [undefined], "due"]);
+  assert.is(await store.update("job/7", () => undefined), undefined);
+});
+
+labTest("the watch, the mirror and the range of a store show no job", async (kv) => {
+  const [jobs, store] = [kv.jobs("hr"), kv.typed(json<number>(), "hr/")];
+  const { revision: since } = await kv.put("other", "");
+  await jobs.add("1", { id: "7", keepId: 0 });
+  const mirrors = [await store.mirror(), await store.mirror({ prefix: "job/" })];
+  await jobs.add("1", { id: "8" });
+  const { results } = await store.txn().do({ op: "range", prefix: "job/" }).commit();
+  assert.equal(results[0].entries, []);
+  await (await jobs.take())?.finish();
+  const { revision } = await store.put("job/7", 2);
+  for (const selection of [{ key: "job/7" }, { prefix: "job/" }, {}]) {
+    const changes = store.watch({ ...selection, since });
+    assert.is((await changes.next()).value?.revision, revision);
+    await changes.return();
+  }
+  for (const mirror of mirrors) {
+    await mirror.reached(revision);
+    assert.equal(mirror.keys(), ["job/7"]);
+    mirror.close();
+  }
 });
 
 labTest("an import may replace a result, and a key of the program stays writable", async (kv) => {
