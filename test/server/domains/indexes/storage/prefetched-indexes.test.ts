@@ -261,6 +261,29 @@ testStored(
   strictState,
 );
 
+// A unique index of 2.0.0 has omitted two keys. More could split an inner page, after which a leaf has other neighbours than the walk has seen.
+const narrowState = storedBy((scene, run) => {
+  for (let step = 0; step < 600; step++) {
+    const nth = (step * 7_919) % 600;
+    const row = withCodes(nth, nth);
+    scene.do(nth % 400 === 150 ? { ...row, key: `${row.key}/job/7.result` } : row);
+    if (step % 20 === 0) scene.store.flush();
+  }
+  run({ op: "create", ...strict });
+  for (let step = 0; step < 5; step++) run({ op: "build" });
+});
+
+testStored(
+  "a slice that adds omitted keys and its flush read only fetched pages",
+  (scene) => {
+    const entry = indexEntry(scene, { op: "widen" });
+    fetchOnly(scene, needsOfEntry(entry, scene.store), [16, 300]);
+    scene.store.apply(entry);
+    assert.equal([scene.store.flush(), indexesOf(scene)[0]?.queueNames], ["done", "all"]);
+  },
+  narrowState,
+);
+
 const page = {
   ...wholeQuery,
   range: entryRange(1, { equals: [], start: 500, end: 700 }),
