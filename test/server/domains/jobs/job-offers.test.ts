@@ -17,7 +17,8 @@ async function wait(scene: JobScene, key = "k", body = {}, more = {}) {
 }
 
 const hold = (scene: JobScene) => wait(scene, "k", {}, { "kv-wait": "250ms", "kv-take": "1" });
-const valuesOf = (json: JobJson | null) => ((json ?? {})["jobs"] as JobJson[]).map((job) => job["value"]);
+const valuesOf = (json: JobJson | null) =>
+  ((json ?? {})["jobs"] as JobJson[]).map((job) => job["value"]);
 
 async function add(scene: JobScene, value: string, more = {}): Promise<void> {
   await scene.add("mail", value, more);
@@ -137,6 +138,31 @@ test("a held claim takes no job while its retry could reach a node of 2.0.0", as
   const scene = new JobScene({ featuresOf: "2.0.0" });
   await add(scene, "one");
   assert.equal([valuesOf((await hold(scene)).json), await scene.count("mail")], [[], [1, 0]]);
+});
+
+testScene("a token that is revoked gets no offered job, and the job returns", async (scene) => {
+  const create = (name: string) =>
+    scene.store.tokens.create({ name, rights: { write: ["mail/"] } });
+  const [made, other] = [await create("worker"), await create("other")];
+  assert.ok(made.ok);
+  assert.ok(other.ok);
+  scene.headers = { authorization: `Bearer ${other.text}` };
+  const headers = { authorization: `Bearer ${made.text}` };
+  const [first, second] = [
+    await wait(scene, "a", {}, headers),
+    await wait(scene, "b", {}, headers),
+  ];
+  await add(scene, "one");
+  await scene.store.tokens.revoke(made.token.id);
+  await scene.run(0);
+  await add(scene, "two");
+  const late = await scene.ask("POST", "mail/offer", {}, { ...headers, "idempotency-key": "a" });
+  assert.equal([first.json, second.json?.["code"], late.status], [offered, "unauthorized", 401]);
+  await scene.run(acceptMs);
+  assert.equal(
+    (await scene.drain("mail")).map((job) => job["attempt"]),
+    [1, 1],
+  );
 });
 
 testScene("an older request that only reads is told first", async (scene) => {

@@ -31,6 +31,8 @@ export async function upgraded(write: (scene: JobScene) => Promise<unknown>): Pr
 /** A store whose time goes on only when the test says so. */
 export class JobScene {
   readonly store: TestStore;
+  /** The headers of every request. */
+  headers: JobJson = {};
   readonly #time = new TestTime();
   readonly #app: ReturnType<typeof appOf>;
 
@@ -112,7 +114,8 @@ export class JobScene {
   }
 
   /** A `path` without a leading slash is below `/v1/jobs/`. */
-  async ask(method: string, path: string, body?: object, more: JobJson = {}) {
+  async ask(method: string, path: string, body?: object, own: JobJson = {}) {
+    const more = { ...this.headers, ...own };
     const headers = { "content-type": "application/json", ...more };
     const init =
       body === undefined
