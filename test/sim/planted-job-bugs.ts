@@ -96,6 +96,20 @@ const bugs: readonly PlantedBug[] = [
     also: { file: "client/jobs/next-request.ts", find: "hasDoubt = true;", replace: "" },
   },
   {
+    name: "an offer that is not accepted uses up an attempt",
+    aim: "held-losses",
+    file: "server/domains/jobs/store/job-offers.ts",
+    find: 'kind: "untried", isSuspect',
+    replace: 'kind: "back", ms: 0, isSuspect',
+  },
+  {
+    name: "an accepted offer is given back",
+    aim: "held-losses",
+    file: "server/domains/jobs/store/job-offers.ts",
+    find: "offer?.timer?.cancel();",
+    replace: "",
+  },
+  {
     name: "occurrences pile up behind a backlog",
     aim: "turn-losses",
     file: "server/domains/jobs/store/schedules.ts",
