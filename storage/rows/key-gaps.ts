@@ -1,7 +1,7 @@
 /**
  * Remembers some gaps between the keys of the table. A put of a new key must prove that the table lacks that key, with one
  * query of the index and one of its twin. Keys that begin with a time or a counter, such as those of jobs, all fall into
- * one gap. So one proof of the gap serves all of them, until the table changes.
+ * one gap. So one proof of the gap serves all of them, until the end of a flush.
  */
 
 import { firstWhere } from "../../server/state/commands/first-where.ts";
@@ -12,7 +12,7 @@ import type { Statements } from "../tables/statements.ts";
 const missesPerGap = 61;
 const gapsMax = 1_024;
 
-/** Invariant: the table has no key between these two. */
+/** Invariant: the table has no key between these two, except those of the flush that is under way. */
 interface Gap {
   readonly after: string;
   readonly before: string;
@@ -55,7 +55,7 @@ export class KeyGaps {
       gaps.length < gapsMax ? gaps.toSpliced(at, 0, gap) : gaps.with(Math.max(0, at - 1), gap);
   }
 
-  /** Call it when the table changes. */
+  /** Call it when a flush has ended. */
   clear(): void {
     if (this.#gaps.length > 0) this.#gaps = [];
   }

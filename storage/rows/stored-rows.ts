@@ -72,11 +72,20 @@ export class StoredRows {
     return found && readRow(key, found, noBytes);
   }
 
-  /** Call this when the table changes. */
+  /**
+   * Call this when a flush changes a row. The gaps and the empty ranges may then lack the rows of that flush until `flushed`,
+   * because a reader finds those rows in the frozen buffer first.
+   */
   changed(): void {
     this.#last = this.#lastHead = null;
-    if (this.#emptyRanges.size > 0) this.#emptyRanges.clear();
+  }
+
+  /** Call this when a flush has ended. `mayHaveRows` tells whether it may have left rows in a range. */
+  flushed(mayHaveRows: (range: KeyRange) => boolean): void {
+    this.changed();
     this.#gaps.clear();
+    for (const [start, end] of this.#emptyRanges)
+      if (mayHaveRows({ start, end })) this.#emptyRanges.delete(start);
   }
 
   version(key: string): StoredVersion | null {
