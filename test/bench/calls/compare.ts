@@ -51,7 +51,7 @@ const { values: flags } = parseArgs({
     "in-flight": { type: "string", default: "1,8,64" },
     rounds: { type: "string", default: "4" },
     seconds: { type: "string", default: "0.2" },
-    /** The seconds of calls that do not count, for each cluster of kv. A peer gets a third of that time. */
+    /** The seconds of calls that do not count, for each cluster of kv. A peer gets at most 15. */
     "warm-up": { type: "string", default: "8" },
     keys: { type: "string", default: "5000" },
     /** The number of stored results of idempotent writes with which kv starts, with `https`. */
@@ -139,7 +139,7 @@ async function measureProtocol(protocol: string, print: (row: string[]) => void)
     const ownLinks = links.filter((link) => link === "loopback" || rival !== "Restate");
     if (cells.length === 0 || ownLinks.length === 0) continue;
     using side = sideOf(store, await startRival(rival, deployment), isKv ? otherClient : undefined);
-    await side.warmUp(cells, warmUpSeconds / (isKv ? 1 : 3));
+    await side.warmUp(cells, isKv ? warmUpSeconds : Math.min(15, warmUpSeconds));
     for (const link of ownLinks) {
       const measureAll = async (): Promise<void> => {
         for (const cell of cells) {

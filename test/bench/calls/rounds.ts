@@ -53,10 +53,11 @@ export class Side {
     await this.#load.ask("stop");
   }
 
-  /** The cells share the time. */
+  /** The cells share the time. A runtime compiles code after a number of calls, so the first half has several calls in flight. */
   async warmUp(cells: readonly Cell[], seconds: number): Promise<void> {
-    for (const cell of seconds > 0 ? cells : []) {
-      await this.open(cell, seconds / cells.length);
+    const busy = cells.map(({ name, inFlight }) => ({ name, inFlight: Math.max(4, inFlight) }));
+    for (const cell of seconds > 0 ? [...busy, ...cells] : []) {
+      await this.open(cell, seconds / 2 / cells.length);
       await this.stop();
     }
   }
