@@ -54,6 +54,7 @@ import { firstLiveRow } from "./first-row.ts";
 import type { HiddenDefaults } from "./hidden-defaults.ts";
 import {
   checkStoredElements,
+  defaultedArrayOf,
   entriesWithDefaults,
   hasDefaults,
   readWithDefaults,
@@ -377,13 +378,19 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
         const order = this.#orderOf(given);
         const stored = (selection: GivenSelection, limit?: number) =>
           list(this.#txListing({ ...selection, reverse: given.reverse }), limit);
-        const isStored = !hasDefaults(order.defaults);
-        await checkStoredElements(order, () => this.#pages(given, { once: false }));
+        let isStored = !hasDefaults(order.defaults);
         for (const each of await this.#spelled(given)) {
-          lists.push(
-            await (isStored ? stored(each) : entriesWithDefaults(each, { ...order, list: stored })),
-          );
-          await this.#checkHidden(each);
+          const hidden =
+            (await this.#definition.hidden?.fieldsFor(this.#port, equalsOf(each))) ?? [];
+          const index = { ...order, hidden, list: stored };
+          const array = defaultedArrayOf(index, equalsOf(each));
+          if (array !== undefined) await this.#listAllKeys(array, list);
+          isStored &&= hidden.length === 0;
+          lists.push(await (isStored ? stored(each) : entriesWithDefaults(each, index)));
+          // The lists cover the values that lack a field, so these checks hold until the commit.
+          if (array !== undefined)
+            await checkStoredElements(array, this.#pages(given, { once: false }));
+          if (hidden.length > 0) await this.#checkHidden(each);
         }
         const [only = [], other] = lists;
         if (other === undefined && isStored) return only;
@@ -392,9 +399,23 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     };
   }
 
+  /** Old code may write a value without the array during a transaction. Only a list of all keys notices that. */
+  async #listAllKeys(array: string, list: (listing: TxListing, limit: number) => Promise<unknown>) {
+    const { prefix } = this.#definition;
+    const pages: TxListing["pages"] = (limit, call) =>
+      this.#port.keys.list({ prefix, limit, ...call });
+    try {
+      await list({ prefix, selection: {}, pages }, Infinity);
+    } catch (error) {
+      if (!KvError.is(error, "too_large")) throw error;
+      const advice = `call migrateAll(${JSON.stringify([array])}), and then declare the field in json(schema, { finalFields })`;
+      const detail = `no index has the default of \`${array}\`, and the store has too many keys for a transaction; ${advice}`;
+      throw new KvError("too_large", detail, { cause: error });
+    }
+  }
+
   /** No condition can name a hidden default. A read outside of the transaction rejects if the result depends on one. */
   async #checkHidden(query: GivenQuery): Promise<void> {
-    if ((await this.#definition.hidden?.matter(this.#port, equalsOf(query))) !== true) return;
     const options = { ...this.#pageOptions(query), keysOnly: true };
     for await (const _ of this.#port.keys.list(options, this.#source(query)));
   }

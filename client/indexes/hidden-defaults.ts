@@ -79,9 +79,9 @@ export class HiddenDefaults {
     };
   }
 
-  /** Whether a hidden default may decide which values `equals` selects, or in which order. */
-  async matter(port: RequestPort, equals: readonly FieldValue[]): Promise<boolean> {
-    return (await this.#withDefault(this.#doubted(equals), port, {})).length > 0;
+  /** The fields whose hidden default may decide which values `equals` selects, or in which order. */
+  fieldsFor(port: RequestPort, equals: readonly FieldValue[]): Promise<string[]> {
+    return this.#withDefault(this.#doubted(equals), port, {});
   }
 
   #doubted(equals: readonly FieldValue[]): string[] {

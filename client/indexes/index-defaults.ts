@@ -10,8 +10,9 @@ import type { RequestPort } from "../requests/port.ts";
 import { queryText } from "../requests/request-parts.ts";
 import { entryOfJson, type Entry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
+import { defaultMayHave, objectsWithout } from "../wire/missing-fields.ts";
 import { compareScalars, fieldReader, isJsonObject, UnknownDefault } from "../wire/query.ts";
-import type { Defaults, JsonObject } from "../wire/query.ts";
+import type { Defaults } from "../wire/query.ts";
 import type { FieldValue } from "./field-types.ts";
 import { fieldParameters, type GivenSelection } from "./index-parameters.ts";
 import { fieldAt, indexedAt, indexedJsonIn } from "./stored-fields.ts";
@@ -57,8 +58,7 @@ export function shownAt(json: unknown, field: string, defaults: Defaults): Field
 /** The values that a read may show for a missing field: one for each missing parent. Undefined stands for an unknown value. */
 export function defaultsAt(field: string, defaults: Defaults): (FieldValue | undefined)[] {
   if (field.includes("[]")) return [];
-  const values = field.split(".").map((_, at, names) => {
-    const row = names.slice(0, at).reduceRight<JsonObject>((part, name) => ({ [name]: part }), {});
+  const values = objectsWithout(field).map((row) => {
     try {
       return shownAt(row, field, defaults);
     } catch {
@@ -68,19 +68,25 @@ export function defaultsAt(field: string, defaults: Defaults): (FieldValue | und
   return [...new Set(values)].filter((value) => value !== null);
 }
 
-/**
- * A default element has no entry at all, so no condition can cover it. Rejects with `conflict` if `pages`, which the nodes read with
- * the defaults, have a value that lacks the array or a field of an element.
- */
+/** The array of the index, if its default may have the element that `equals` asks for. Such an element has no entry. */
+export function defaultedArrayOf(
+  { fields, defaults, hidden }: Omit<TxIndex, "list">,
+  equals: readonly FieldValue[],
+): string | undefined {
+  return fields.find((field, at) => {
+    const asked = equals[at] ?? null;
+    if (!field.includes("[]") || asked === null) return false;
+    return hidden.includes(field) || defaultMayHave(field.replace(/\[\]$/, ""), asked, defaults);
+  });
+}
+
+/** Rejects with `conflict` if `pages`, which the nodes read with the defaults, have a value that lacks the array or a field of an element. */
 export async function checkStoredElements(
-  { fields, defaults }: Omit<TxIndex, "list">,
-  pages: () => AsyncIterable<Page>,
+  field: string,
+  pages: AsyncIterable<Page>,
 ): Promise<void> {
-  const paths = [...Object.keys(defaults.defaults ?? {}), ...(defaults.unknownDefaults ?? [])];
-  const field = fields.find((each) => each.includes("[]"));
-  if (field === undefined || !paths.some((path) => field.startsWith(path))) return;
   const path = field.replace(/\[\]$/, "");
-  for await (const { rows } of pages())
+  for await (const { rows } of pages)
     for (const { key, value } of rows.map(entryOfJson)) {
       if (![fieldAt(indexedJsonIn(value), path)].flat().includes(undefined)) continue;
       const advice = `use tx.findMany, or call migrateAll(${JSON.stringify([field])}) on the store`;
@@ -97,19 +103,23 @@ interface TxQuery extends GivenSelection {
 interface TxIndex {
   readonly fields: readonly string[];
   readonly defaults: Defaults;
+  /** The fields that may have a hidden default. The caller checks the values that lack them. */
+  readonly hidden: readonly string[];
   /** Lists stored entries, and makes them a condition of the transaction. */
   readonly list: (selection: GivenSelection, limit: number) => Promise<Entry[]>;
 }
 
 /** The entries that match as they are read, in any order. They include the first `limit` matches. */
 export async function entriesWithDefaults(query: TxQuery, index: TxIndex): Promise<Entry[]> {
-  const { fields, defaults, list } = index;
+  const { fields, defaults, hidden, list } = index;
   const { limit = Infinity, reverse = false } = query;
   const asked = (query.equals ?? []) as readonly FieldValue[];
   const { start, end } = fieldParameters(query);
   const bounds = [start, end].map((json) => json && (JSON.parse(json) as FieldValue));
   const isBounded = (start ?? end) !== undefined;
-  const missing = fields.map((field) => defaultsAt(field, defaults));
+  const missing = fields.map((field) =>
+    hidden.includes(field) && !field.includes("[]") ? [undefined] : defaultsAt(field, defaults),
+  );
 
   const fits = (value: FieldValue, at: number): boolean =>
     at < asked.length ? value === asked[at] : at > asked.length || isWithin(value, bounds);

@@ -13,7 +13,8 @@ import { hasFields, isAlike, partOf } from "../values/parts.ts";
 import { isDateText } from "../values/respelling.ts";
 import { partsOfSchema } from "../values/schema-parts.ts";
 import { isSchema, type StandardSchema } from "../values/schema.ts";
-import { keyField, type Defaults } from "../wire/query.ts";
+import type { Defaults } from "../wire/query.ts";
+import { isFinal } from "./field-changes.ts";
 
 /** The parent of the field cannot be inspected. */
 const opaque = Symbol("opaque");
@@ -38,9 +39,11 @@ interface Level {
 export class FieldDefaults {
   /** Undefined if reads return all fields as they are stored, and null if the reader cannot be inspected. */
   readonly #schema: StandardSchema | null | undefined;
+  readonly #codec: Codec<unknown>;
   readonly #levels = new Map<string, Level[]>();
 
   constructor(codec: Codec<unknown>) {
+    this.#codec = codec;
     const made = jsonArgumentsOf(codec);
     const isPlain = made !== undefined && made.schema === undefined;
     this.#schema = isPlain ? undefined : isSchema(made?.schema) ? made.schema : null;
@@ -88,7 +91,7 @@ export class FieldDefaults {
   }
 
   #levelsOf(field: string): Level[] {
-    if (this.#schema === undefined || field === keyField) return [];
+    if (this.#schema === undefined || isFinal(this.#codec, field)) return [];
     let levels = this.#levels.get(field);
     if (levels === undefined) {
       // The names of fields may come from requests.

@@ -6,11 +6,12 @@
  *   ordered     A codec converts it and keeps its order, as from a date to seconds. Equalities, bounds and orders work.
  *   unordered   Only equalities work.
  *
- * If a function takes part in reading the field, a fixed list of trial values decides the kind.
+ * If a codec or a function takes part in reading the field, a fixed list of trial values decides the kind. No trial can prove what a
+ * one-way function makes of an older value, so a query of such a field is rejected, unless the program has declared it *final*.
  *
  * Older values may have a type that a read converts, as "5" for `z.coerce.number()`. No translation finds them all, so the query
  * names the other types, and the nodes reject it if they meet such a value. For older spellings of a text, the query names the
- * foldings of the field (`field-foldings.ts`).
+ * foldings of the field (`field-changes.ts`). A final field has no older values.
  */
 
 import { isSpellingOf, storedFormOf, type Probe } from "../indexes/spellings.ts";
@@ -24,7 +25,7 @@ import { checkOf, type StandardSchema } from "../values/schema.ts";
 import type { Folding } from "../wire/foldings.ts";
 import { compareScalars, type Scalar, type StoredType } from "../wire/query.ts";
 import type { Value } from "./checked-filter.ts";
-import { evidenceOf, foldingsIn, trialTexts, type Evidence } from "./field-foldings.ts";
+import type { FieldChange } from "./field-changes.ts";
 
 export type Bound = "lt" | "lte" | "gt" | "gte";
 
@@ -33,6 +34,15 @@ export interface FieldSource {
   /** The schemas of the field. Null if they are unknown. */
   readonly schemas: readonly StandardSchema[] | null;
   readonly probes: readonly Probe[];
+  readonly change: Exclude<FieldChange, "function"> | "final";
+}
+
+export function oneWayError(field: string): KvError {
+  const rewrite =
+    'updateMany({ all: true }, (value) => value) through json(schema, { unknownFields: "drop" }), which also deletes hidden fields';
+  const advice = `if older values may have another form, write them again with ${rewrite}; then use json(schema, { finalFields: ${JSON.stringify([field])} })`;
+  const detail = `a read may change \`${field}\` in a way that the nodes cannot follow, so the query could miss older values; ${advice}`;
+  return badArgument(detail, "finalFields");
 }
 
 export function formError(field: string, problem: string): KvError {
@@ -46,10 +56,9 @@ interface Fallback {
   readonly value: unknown;
 }
 
-/** By the only schema of a field, because a program may make a store for each request. */
-const knownEvidence = new WeakMap<StandardSchema, Evidence>();
-
 export class FieldForm {
+  readonly foldings: readonly Folding[];
+  readonly #isFinal: boolean;
   readonly #field: string;
   readonly #probes: readonly Probe[];
   readonly #kind: "plain" | "ordered" | "unordered";
@@ -58,11 +67,11 @@ export class FieldForm {
   readonly #converted: readonly StoredType[];
   /** The form in which a put stores an instant: as `toISOString` does, as one other text, or as the program has spelled it. */
   readonly #instants: "iso" | "other" | "any" | "unknown";
-  /** Undefined if the field is no text. */
-  readonly #evidence: Evidence | undefined;
-  readonly #hasFunction: boolean;
 
-  constructor({ field, schemas, probes }: FieldSource) {
+  constructor({ field, schemas, probes, change }: FieldSource) {
+    if (change === "codec" && probes.some(mergesTexts)) throw oneWayError(field);
+    this.foldings = typeof change === "string" ? [] : change;
+    this.#isFinal = change === "final";
     this.#field = field;
     this.#probes = probes;
     const parts = schemas?.flatMap(withInnerParts);
@@ -73,32 +82,24 @@ export class FieldForm {
     this.#kind = kind;
     const declared = parts?.find(({ fallsBack }) => fallsBack)?.fallsBack;
     const of = declared ?? (kinds.length > 0 && fillsNull(schemas, probes) ? "null" : undefined);
-    this.#fallback = of && { of, value: probes[0]?.read(of === "null" ? null : { "": [] }) };
+    this.#fallback =
+      of && !this.#isFinal
+        ? { of, value: probes[0]?.read(of === "null" ? null : { "": [] }) }
+        : undefined;
     const types = schemas?.length ? readTypesOf(schemas) : null;
     const kindsRead = types?.map((each) => each.kind);
     const coerces = parts?.some((each) => each.coerces) === true;
     this.#converted = [
       ...(coerces || kinds.length > 0 ? convertedTypes(probes, this.#fallback) : []),
       ...(coerces && kinds.length === 0 && kindsRead ? coercedTypes(kindsRead) : []),
+      // A coercion turns `[5]` into 5.
+      ...(coerces && !kindsRead?.some((it) => it === "object" || it === "array")
+        ? ["object" as const]
+        : []),
     ];
-    this.#instants = instantsOf(probes, kindsRead);
-    this.#hasFunction = kinds.length > 0;
-    if (kindsRead?.includes("string") === false) return;
-    const only = schemas?.length === 1 ? schemas[0] : undefined;
-    this.#evidence =
-      (only && knownEvidence.get(only)) ??
-      evidenceOf(
-        [...probes.map(({ read }) => read), ...(parts ?? []).flatMap((it) => it.respell ?? [])],
-        [...trialTexts, probes[0]?.sampled, ...(types ?? []).map(({ value }) => value)],
-      );
-    if (only !== undefined) knownEvidence.set(only, this.#evidence);
-  }
-
-  /** A function may reject all trial texts, so a value of the query is one more trial. */
-  foldings(asked: Value | undefined): Folding[] {
-    if (this.#evidence === undefined) return [];
-    const readers = this.#hasFunction ? this.#probes.map(({ read }) => read) : [];
-    return foldingsIn(evidenceOf(readers, [asked], this.#evidence));
+    // The limits of a date may reject the trial instant.
+    const isDate = Array.isArray(change) && kindsRead?.join() === "date";
+    this.#instants = isDate ? "iso" : instantsOf(probes, kindsRead);
   }
 
   /** The types that the nodes can compare. Undefined if they can compare all types. */
@@ -111,15 +112,27 @@ export class FieldForm {
     const isUnknownDate = hasDate && this.#instants === "unknown" && this.#kind === "plain";
     const needsInstants = isUnknownDate || this.#instants === "iso";
     const excluded = [...this.#converted, ...(isUnknownDate ? ["number"] : [])];
-    if (!needsInstants && excluded.length === 0) return undefined;
-    const all = ["null", "boolean", "number", needsInstants ? "instant" : "string"] as const;
+    if (this.#isFinal || (!needsInstants && excluded.length === 0)) return undefined;
+    const all = [
+      "null",
+      "boolean",
+      "number",
+      needsInstants ? "instant" : "string",
+      "object",
+    ] as const;
     return all.filter((type) => !excluded.includes(type));
   }
 
   /** The stored values that a read shows as `given`. */
   spellingsOf(given: Value, probes = this.#probes): Scalar[] {
     const isFallback = this.#fallback?.value === given;
-    if (isFallback && this.#fallback?.of === "invalid") throw this.#fallbackError();
+    // A stored value that the schema rejects would match, although a read shows the fallback.
+    const isReplaced = () => probes.some(({ read }) => read(given) === this.#fallback?.value);
+    if (
+      this.#fallback?.of === "invalid" &&
+      (isFallback || (this.#kind === "plain" && isReplaced()))
+    )
+      throw this.#fallbackError();
     const isPlain = this.#kind === "plain";
     if (isPlain && typeof given !== "string") return isFallback ? [given, null] : [given];
     const forms = probes
@@ -208,6 +221,17 @@ const trialValues: readonly Value[] = [
     (day) => `${day}T00:00:00.000Z`,
   ),
 ];
+
+/** Whether a codec reads two spellings of a text alike, so that its `encode` does not reverse its `decode`. */
+function mergesTexts({ read, sampled }: Probe): boolean {
+  const texts = [sampled, ...trialValues].filter((it) => typeof it === "string" && !isDateText(it));
+  const isMerged = (text: string): boolean => {
+    const shown = read(text);
+    const others = [text.toUpperCase(), ` ${text}`, `${text} `].filter((it) => it !== text);
+    return isSpellingOf(text, shown) && others.some((other) => read(other) === shown);
+  };
+  return (texts as string[]).some(isMerged) || (read("true") === true && read("1") === true);
+}
 
 const typeOf = (json: unknown) => (json === null ? "null" : typeof json) as StoredType;
 

@@ -9,7 +9,7 @@
  *   2. The call checks and copies its filter at once (`checked-filter.ts`), and compares it with the schema (`field-fit.ts`).
  *   3. Each value gets its stored forms (`wire-filter.ts`, `field-forms.ts`). If the schema of a field cannot be inspected, the
  *      first query of that field fetches a stored value as a sample.
- *   4. The defaults, the stored types and the foldings of the named fields join the query (`field-defaults.ts`, `field-foldings.ts`).
+ *   4. The defaults, the stored types and the foldings of the named fields join the query (`field-defaults.ts`, `field-changes.ts`).
  *   5. It waits for the client's earlier writes under the prefix, and sends the request (`keys/send-query.ts`).
  */
 
@@ -38,9 +38,10 @@ import type {
   WireQuery,
 } from "../wire/query.ts";
 import { checkedFilter, type FieldTest } from "./checked-filter.ts";
+import { changeOf, isFinal } from "./field-changes.ts";
 import { FieldDefaults, fieldsMax } from "./field-defaults.ts";
 import { comparedField, FieldFit } from "./field-fit.ts";
-import { FieldForm, formError } from "./field-forms.ts";
+import { FieldForm, formError, oneWayError } from "./field-forms.ts";
 import type { FoundPage } from "../filters/query-types.ts";
 import { requiredFieldsOf } from "./required-fields.ts";
 import { testsIn, wireFilter, type FormSource } from "./wire-filter.ts";
@@ -153,15 +154,9 @@ export class StoreQueries<Item> {
     const forms = new Map<string, Promise<FieldForm>>();
     const formOf = (field: string): Promise<FieldForm> =>
       forms.get(field) ?? (forms.set(field, this.#formOf(field, read)).get(field) as never);
-    const foldings = new Map<string, Folding[]>();
-    const source = this.#formSource(formOf, foldings, read);
+    const source = this.#formSource(formOf, read);
     const sorted = [...orderBy, ...(totals.by === undefined ? [] : [{ field: totals.by }])];
     const summed = totals.sum === undefined ? [] : [totals.sum];
-    for (const field of new Set([...tests.map(comparedField), ...sorted.map((it) => it.field)])) {
-      const [asked] = tests.find((test) => comparedField(test) === field)?.values ?? [];
-      const found = (await formOf(field)).foldings(asked);
-      if (found.length > 0) foldings.set(field, found);
-    }
     const where = await wireFilter(filters, source);
     for (const order of sorted) {
       const form = await formOf(order.field);
@@ -172,13 +167,7 @@ export class StoreQueries<Item> {
     const defaults = this.defaults.of(
       new Set([...[...tests, ...sorted].map(({ field }) => field), ...summed]),
     );
-    return checked({
-      ...paging,
-      where,
-      ...defaults,
-      ...(await storedTypesOf(forms, tests)),
-      ...(foldings.size > 0 && { foldings: Object.fromEntries(foldings) }),
-    });
+    return checked({ ...paging, where, ...defaults, ...(await olderFormsOf(forms, tests)) });
   }
 
   async ask(query: WireQuery, read: RecencyOptions): Promise<QueryResponse<JsonEntry>> {
@@ -199,11 +188,7 @@ export class StoreQueries<Item> {
     return this.#store.itemOf(entryOfJson(row)) as Item & object;
   }
 
-  #formSource(
-    formOf: FormSource["formOf"],
-    foldings: ReadonlyMap<string, readonly Folding[]>,
-    read: RecencyOptions,
-  ): FormSource {
+  #formSource(formOf: FormSource["formOf"], read: RecencyOptions): FormSource {
     return {
       formOf,
       spellingsOf: async (field, value) => {
@@ -211,7 +196,7 @@ export class StoreQueries<Item> {
         // The other fields of one sample may reject the value.
         const needsSample = this.#forms.has(field) && this.#schemasOf(field) === null;
         const probes = needsSample ? await this.#probesOf(field, value, read) : undefined;
-        const fold = folderOf(foldings.get(field) ?? []);
+        const fold = folderOf(form.foldings);
         const spellings = form.spellingsOf(value, probes);
         const folded = spellings.map((it) => (typeof it === "string" ? fold(it) : it));
         return [...new Set([...spellings, ...folded])];
@@ -228,9 +213,12 @@ export class StoreQueries<Item> {
   async #formOf(field: string, read: RecencyOptions): Promise<FieldForm> {
     const known = this.#forms.get(field);
     if (known !== undefined) return known;
+    const { codec } = this.#store;
+    const change = isFinal(codec, field) ? "final" : changeOf(codec, field);
+    if (change === "function") throw oneWayError(field);
     const schemas = this.#schemasOf(field);
     const probes = schemas?.length === 0 ? [] : await this.#probesOf(field, null, read);
-    const form = new FieldForm({ field, schemas, probes });
+    const form = new FieldForm({ field, schemas, probes, change });
     if (this.#forms.size >= fieldsMax) this.#forms.clear();
     if (schemas !== null || probes[0]?.sampled !== undefined) this.#forms.set(field, form);
     return form;
@@ -271,17 +259,25 @@ export class StoreQueries<Item> {
   }
 }
 
-async function storedTypesOf(
+async function olderFormsOf(
   forms: ReadonlyMap<string, Promise<FieldForm>>,
   tests: readonly FieldTest[],
-): Promise<Pick<WireQuery, "storedTypes">> {
+): Promise<Pick<WireQuery, "storedTypes" | "foldings">> {
   const dated = new Set(tests.filter(({ hasDate }) => hasDate).map(comparedField));
-  const found: [string, StoredType[]][] = [];
-  for (const [field, form] of forms) {
-    const types = field === keyField ? undefined : (await form).storedTypes(dated.has(field));
-    if (types !== undefined) found.push([field, types]);
+  const [types, foldings] = [
+    new Map<string, StoredType[]>(),
+    new Map<string, readonly Folding[]>(),
+  ];
+  for (const [field, promised] of forms) {
+    const form = await promised;
+    const found = form.storedTypes(dated.has(field));
+    if (found !== undefined) types.set(field, found);
+    if (form.foldings.length > 0) foldings.set(field, form.foldings);
   }
-  return found.length > 0 ? { storedTypes: Object.fromEntries(found) } : {};
+  return {
+    ...(types.size > 0 && { storedTypes: Object.fromEntries(types) }),
+    ...(foldings.size > 0 && { foldings: Object.fromEntries(foldings) }),
+  };
 }
 
 /** One of these filters matches if the field has a boolean, a number or a text. */

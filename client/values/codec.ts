@@ -7,9 +7,14 @@ import { valueBytesOf } from "./value-bytes.ts";
 export interface JsonOptions {
   /** Whether a write keeps or drops the stored parts that a read hides or replaces. Default: `keep`. */
   readonly unknownFields?: "keep" | "drop" | undefined;
+  /**
+   * The fields that all values store as a write of this schema would, such as `phone` or `address.city`. A field includes its parts.
+   * Queries then look for no older forms of them. A query needs this for a field that a function of the program reads.
+   */
+  readonly finalFields?: readonly string[] | undefined;
 }
 
-/** `unknownFields` concerns only a codec whose content type is JSON. */
+/** The options concern only a codec whose content type is JSON. */
 export interface Codec<T> extends JsonOptions {
   readonly contentType: string;
   /** May throw if it cannot encode `value`. `put` then rejects with `bad_request`. */

@@ -3,7 +3,7 @@
 import { argumentsKey, type Codec, type JsonOptions } from "./codec.ts";
 import { badArgument } from "./error.ts";
 import { jsonFormOf, jsonType } from "./forms.ts";
-import { hasFields, namesOf } from "./parts.ts";
+import { hasFields } from "./parts.ts";
 import { isSchema, type Check, type StandardSchema } from "./schema.ts";
 
 /**
@@ -23,14 +23,18 @@ export function json<T>(schema?: StandardSchema<T> | Check<T>, options?: JsonOpt
   return { contentType: jsonType, encode, decode, ...given };
 }
 
+const optionChecks = new Map<string, (value: unknown) => boolean>([
+  ["unknownFields", (value) => value === "keep" || value === "drop"],
+  ["finalFields", (value) => Array.isArray(value) && value.every((it) => typeof it === "string")],
+]);
+
 function checkedOptions(options: JsonOptions = {}): JsonOptions {
-  const unknown = hasFields(options)
-    ? namesOf(options).find((name) => name !== "unknownFields" && options[name] !== undefined)
-    : "options";
-  const { unknownFields } = options ?? {};
-  if (unknown === undefined && [undefined, "keep", "drop"].includes(unknownFields))
-    return unknownFields === undefined ? {} : { unknownFields };
-  const field = unknown ?? "unknownFields";
-  const advice = 'its options are an object, with `unknownFields` as "keep" or "drop"';
-  throw badArgument(`json cannot use \`${field}\`; ${advice}`, field);
+  const given = hasFields(options)
+    ? Object.entries(options).filter(([, it]) => it !== undefined)
+    : null;
+  const [field] = given?.find(([name, it]) => !optionChecks.get(name)?.(it)) ?? [];
+  if (given !== null && field === undefined) return Object.fromEntries(given);
+  const advice =
+    'its options are an object, with `unknownFields` as "keep" or "drop", and `finalFields` as an array of fields';
+  throw badArgument(`json cannot use \`${field ?? "options"}\`; ${advice}`, field ?? "options");
 }

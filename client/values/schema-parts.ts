@@ -20,8 +20,6 @@ export interface SchemaParts {
   readonly converts?: boolean | undefined;
   /** Whether it turns a value of any type into its own type, as `z.coerce` does. */
   readonly coerces?: boolean | undefined;
-  /** For a schema of texts: its changes of a text, without its checks. */
-  readonly respell?: ((text: string) => unknown) | undefined;
   /** The stored values in whose place a read shows a fallback. */
   readonly fallsBack?: "invalid" | "null" | undefined;
   /** Whether the schema takes any fields, and adds none, as a record does. */
@@ -46,22 +44,7 @@ const missingInZod = (fields: SchemaParts["fields"]) => (name: string) =>
 const shownDefault = (schema: StandardSchema, given: unknown): unknown =>
   given === undefined ? undefined : checkOf(schema)(typeof given === "function" ? given() : given);
 
-type TextStep = (text: string) => unknown;
-
-const inTurn = (steps: readonly (TextStep | undefined)[]) => (text: string) =>
-  steps.reduce<unknown>((part, step) => (step ? step(part as string) : part), text);
-
-interface ZodPipe {
-  readonly in?: StandardSchema;
-  readonly out?: StandardSchema;
-}
-
-function respellOfPipe(pipe: ZodPipe): TextStep | undefined {
-  const [first, last] = [pipe.in, pipe.out].map((end) => end && partsOfSchema(end));
-  return first?.respell && last?.isScalar ? inTurn([first.respell, last.respell]) : undefined;
-}
-
-interface ZodDefinition extends ZodPipe {
+interface ZodDefinition {
   readonly type: string;
   readonly coerce?: boolean;
   readonly valueType?: StandardSchema;
@@ -73,15 +56,14 @@ interface ZodDefinition extends ZodPipe {
   readonly innerType?: StandardSchema;
   readonly getter?: () => StandardSchema;
   readonly checks?: readonly {
-    readonly _zod: { readonly def: { readonly check: string; readonly tx?: TextStep } };
+    readonly _zod: { readonly def: { readonly check: string } };
   }[];
 }
 
 interface Zod3Definition extends Pick<
   ZodDefinition,
-  "options" | "innerType" | "valueType" | "coerce" | "in" | "out"
+  "options" | "innerType" | "valueType" | "coerce"
 > {
-  readonly checks?: readonly { readonly kind: string }[];
   readonly typeName: string;
   readonly shape?: () => SchemaParts["fields"];
   readonly unknownKeys?: string;
@@ -112,10 +94,6 @@ function partsOfZod(schema: ZodSchema): SchemaParts {
     rewrites,
     converts: type === "pipe" || type === "transform",
     coerces: schema._zod.def.coerce,
-    respell:
-      type === "string"
-        ? inTurn(checks?.map((each) => each._zod.def.tx) ?? [])
-        : respellOfPipe(schema._zod.def),
     fallsBack: type === "catch" ? "invalid" : undefined,
     // A record with an enum as its key has all these keys.
     addsNoFields: openTypes.has(type) && schema._zod.def.keyType?._zod.values === undefined,
@@ -123,11 +101,6 @@ function partsOfZod(schema: ZodSchema): SchemaParts {
     shownForMissing: missingInZod(shape),
   };
 }
-
-const textStepOfZod3 = ({ kind }: { readonly kind: string }): TextStep | undefined =>
-  kind === "trim" || kind === "toLowerCase" || kind === "toUpperCase"
-    ? (text) => text[kind]()
-    : undefined;
 
 function partsOfZod3(definition: Zod3Definition): SchemaParts {
   const { typeName, shape, unknownKeys, catchall, type, options, innerType, effect } = definition;
@@ -141,10 +114,6 @@ function partsOfZod3(definition: Zod3Definition): SchemaParts {
     options: inner ? [inner] : options,
     converts: type3 === "pipeline" || (type3 === "effects" && inner === undefined),
     coerces: definition.coerce,
-    respell:
-      type3 === "string"
-        ? inTurn(definition.checks?.map(textStepOfZod3) ?? [])
-        : respellOfPipe(definition),
     fallsBack: type3 === "catch" ? "invalid" : undefined,
     addsNoFields: openTypes.has(type3),
     otherField: () => definition.valueType ?? (catchall as StandardSchema | undefined),
@@ -157,7 +126,6 @@ interface ValibotStep {
   readonly type: string;
   /** Its first step is the schema that it extends. */
   readonly pipe?: readonly ValibotStep[];
-  "~run"(dataset: object, config: object): { readonly value: unknown };
 }
 
 interface ValibotSchema extends ValibotStep, Pick<SchemaParts, "options"> {
@@ -197,10 +165,7 @@ function partsOfValibot(schema: ValibotSchema): SchemaParts {
     options: wrapped ? [wrapped] : type === "union" || type === "variant" ? options : undefined,
     rewrites: !changes.every(keepsScalar),
     converts: !changes.every(keepsScalar),
-    respell:
-      type === "string" && changes.every(keepsScalar)
-        ? inTurn(changes.map((step) => (value) => step["~run"]({ typed: true, value }, {}).value))
-        : undefined,
+    coerces: changes.some((step) => /^to_(number|bigint|string|date|boolean)$/.test(step.type)),
     fallsBack: schema.fallback !== undefined ? "invalid" : replacesNull ? "null" : undefined,
     addsNoFields: openTypes.has(type),
     otherField: () => schema.value ?? schema.rest,

@@ -5,7 +5,8 @@
 
 const normalForms = ["NFC", "NFD", "NFKC", "NFKD"] as const;
 const cases = ["toLowerCase", "toUpperCase"] as const;
-const trims = ["trimStart", "trimEnd"] as const;
+/** `stripBreaks` removes all tabs and line breaks, as a parser of URLs does. */
+const trims = ["stripBreaks", "trimStart", "trimEnd"] as const;
 
 export const foldingNames = [...normalForms, ...cases, ...trims] as const;
 export type Folding = (typeof foldingNames)[number];
@@ -18,6 +19,10 @@ export function folderOf(foldings: readonly Folding[]): (text: string) => string
   const steps = [...normalForms, ...cases, ...normalForms, ...trims].filter((name) =>
     foldings.includes(name),
   );
-  return (text) =>
-    steps.reduce((it, name) => (isNormalForm(name) ? it.normalize(name) : it[name]()), text);
+  return (text) => steps.reduce(folded, text);
+}
+
+function folded(text: string, name: Folding): string {
+  if (name === "stripBreaks") return text.replace(/[\t\n\r]/g, "");
+  return isNormalForm(name) ? text.normalize(name) : text[name]();
 }

@@ -56,8 +56,15 @@ export interface Defaults {
   readonly foldings?: Readonly<Record<string, readonly Folding[]>> | undefined;
 }
 
-/** An `instant` is a text as `toISOString` returns it. */
-export const storedTypeNames = ["null", "boolean", "number", "string", "instant"] as const;
+/** An `instant` is a text as `toISOString` returns it. An array is an `object`. */
+export const storedTypeNames = [
+  "null",
+  "boolean",
+  "number",
+  "string",
+  "instant",
+  "object",
+] as const;
 export type StoredType = (typeof storedTypeNames)[number];
 
 export interface WireQuery extends Defaults {
@@ -194,17 +201,15 @@ function partConverter(field: string, given: Defaults) {
   };
 }
 
-/** Replaces a stored scalar of another type with `Unknown`. The types of `tags[]` apply to the elements of `tags`. */
+export const fitsTypes = (part: unknown, types: readonly StoredType[]): boolean =>
+  types.includes((part === null ? "null" : typeof part) as StoredType) ||
+  (typeof part === "string" && types.includes("instant") && instantForm.test(part));
+
+/** Replaces a stored part of another type with `Unknown`. The types of `tags[]` apply to the elements of `tags`. */
 function typeGuard(field: string, given: Defaults) {
   const [ofValue, ofElement] = [field, `${field}[]`].map((name) => {
-    const types = storedTypesOf(name, given);
-    if (types === undefined) return undefined;
-    const [unknown, takesInstant] = [new Unknown(name, "storedTypes"), types.includes("instant")];
-    return (part: unknown): unknown => {
-      const type = part === null ? "null" : typeof part;
-      if (type === "object" || types.includes(type as StoredType)) return part;
-      return takesInstant && type === "string" && instantForm.test(part as string) ? part : unknown;
-    };
+    const [types, unknown] = [storedTypesOf(name, given), new Unknown(name, "storedTypes")];
+    return types && ((part: unknown): unknown => (fitsTypes(part, types) ? part : unknown));
   });
   if (ofElement === undefined) return ofValue;
   return (part: unknown) => (Array.isArray(part) ? part.map(ofElement) : (ofValue?.(part) ?? part));
@@ -257,6 +262,12 @@ export function fieldReader(field: string, defaults: Defaults = {}): Reader<Scal
     if (part instanceof Unknown) throw new UnknownDefault(part.field, part.reason);
     return scalarOf(part);
   };
+}
+
+/** Tells whether the field or one of its elements is outside of its `storedTypes`. */
+export function otherTypeFinder(field: string, { storedTypes }: Defaults): Reader<boolean> {
+  const read = partReader(field, { storedTypes });
+  return (row, key) => [read(row, key)].flat(2).some((part) => part instanceof Unknown);
 }
 
 const rankOf = (value: Scalar): number =>
@@ -315,8 +326,12 @@ const textTests = new Map<string, (text: string, part: string) => boolean>([
   ["contains", (text, part) => text.includes(part)],
 ]);
 
+/** Several integers of 64 bits have this double. */
+const isRounded = (part: unknown): boolean =>
+  typeof part === "number" && Math.abs(part) >= 2 ** 53 && Math.abs(part) <= 2 ** 64;
+
 function operandOf(given: unknown, name: string): Scalar {
-  if (typeof given === "number" && Math.abs(given) >= 2 ** 53 && Math.abs(given) <= 2 ** 64)
+  if (isRounded(given))
     throw new BadQuery(`\`${name}\` cannot compare integers beyond 2^53; store them as text`);
   const isScalar =
     typeof given === "string"
@@ -362,7 +377,7 @@ function operatorTest(name: string, given: unknown, fold: Fold): Test<unknown> {
 
 /** No request has this part. */
 export interface EvaluatedQuery extends WireQuery {
-  /** The query is the listing of an index, in which an array or an object counts as null. */
+  /** The query is the listing of an index, in which an array or an object counts as null, and a long text sorts by its beginning. */
   readonly isListing?: boolean;
 }
 
@@ -440,6 +455,11 @@ export function checkerOf(query: EvaluatedQuery): Reader<void> {
       );
     for (const { part, field, read } of used) {
       const value = read(row, key);
+      if (part === "orderBy" && isRounded(value))
+        throw new BadValue(
+          part,
+          `has an integer beyond 2^53 in ${quoted(field)}, which \`orderBy\` cannot compare; store such integers as text`,
+        );
       const fits = part === "sum" ? typeof value === "number" : typeof value !== "object";
       if (fits || value === null || value instanceof Unknown) continue;
       const kind = part === "sum" ? "no number" : "an object or an array";
@@ -469,25 +489,27 @@ export interface RowOrder {
 /** An index has only this many code points of a text. */
 const sortedPointsMax = 257;
 
-function sortedForm(value: Scalar, { field, mode }: Order): Scalar {
-  if (typeof value !== "string" || (field === keyField && mode === undefined)) return value;
-  const start = (text: string): string =>
-    text.length <= sortedPointsMax
-      ? text
-      : Array.from(text.slice(0, 2 * sortedPointsMax))
-          .slice(0, sortedPointsMax)
-          .join("");
-  const text = start(value).toWellFormed();
-  if (mode === undefined) return text;
-  return start(text.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase());
+/** The part of a value by which an index sorts it. */
+export const indexedStartOf = (value: Scalar): Scalar =>
+  typeof value !== "string" || value.length <= sortedPointsMax
+    ? value
+    : Array.from(value.slice(0, 2 * sortedPointsMax))
+        .slice(0, sortedPointsMax)
+        .join("");
+
+function sortedForm(value: Scalar, { mode }: Order): Scalar {
+  if (typeof value !== "string") return value;
+  const text = value.toWellFormed();
+  return mode === undefined ? text : text.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase();
 }
 
 /** Throws `BadQuery`. */
-export function orderOf(query: WireQuery): RowOrder {
-  const { orderBy = [] } = query;
+export function orderOf(query: EvaluatedQuery): RowOrder {
+  const { orderBy = [], isListing = false } = query;
   const readers = orderBy.map((order): Reader<Scalar> => {
     const read = fieldReader(order.field, query);
-    return (row, key) => sortedForm(read(row, key), order);
+    const isCut = isListing && order.field !== keyField;
+    return (row, key) => sortedForm(isCut ? indexedStartOf(read(row, key)) : read(row, key), order);
   });
   readers.push((_, key) => key);
   const signs = [...orderBy, orderBy.at(-1)].map((order) => (order?.sort === "desc" ? -1 : 1));

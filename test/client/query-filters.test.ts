@@ -247,8 +247,7 @@ const unknowable = {
   "a clock of Valibot": v.object({ a: v.optional(v.number(), Date.now) }),
   "a union": z.union([One.extend({ k: z.literal(1) }), withA(z.number().default(2))]),
   "a union of ArkType": type({ k: "1", a: "number = 1" }).or({ k: "2", a: "number = 2" }),
-  "a pipe": One.transform((it) => it),
-  "a function": json((value) => One.parse(value)),
+  "a pipe": One.pipe(withA(z.number())),
 };
 
 for (const [name, typing] of Object.entries(unknowable)) {
@@ -270,12 +269,10 @@ test("a fallback is found or rejected", async () => {
     for (const a of ["open", op.lt("p"), op.isNull()])
       assert.is(await codeOf(keys({ a })), "bad_request");
   }
-  const filled = z
-    .string()
-    .nullish()
-    .transform((it) => it ?? "open");
-  for (const schema of [v.object({ a: v.nullish(v.string(), "open") }), withA(filled)])
-    assert.is(await storeOf(schema, { ...stored, bare: {} }).keys({ a: "open" }), "bare,other");
+  const filled = v.object({ a: v.nullish(v.string(), "open") });
+  assert.is(await storeOf(filled, { ...stored, bare: {} }).keys({ a: "open" }), "bare,other");
+  const limited = storeOf(withA(z.number().max(5).catch(0)), { over: { a: 7 } });
+  assert.is(await codeOf(limited.keys({ a: 7 })), "bad_request");
 });
 
 // ------------------------------------------------------------------ stored forms
@@ -292,7 +289,7 @@ for (const [name, typing] of Object.entries({
     l: v.array(v.pipe(v.string(), v.toLowerCase())),
   }),
   ArkType: type({ a: "string.lower", l: "string.lower[]" }),
-  "a function": json((value) => Email.parse(value)),
+  "a function": json((value) => Email.parse(value), { finalFields: ["a", "l"] }),
 })) {
   test(`an equality finds a value as it was given and as a put stores it: ${name}`, async () => {
     const stored = {
@@ -396,7 +393,12 @@ test("a query that would miss values is rejected: a one-way transform, a parent 
     decode: (bytes) => ({ a: (JSON.parse(textOf(bytes)) as { b: number }).b }),
   };
   for (const [typing, stored, where, code] of [
-    [withA(z.number().transform((it) => it / 100)), { a: 500 }, { a: 5 }, "bad_request"],
+    [
+      json(withA(z.number().transform((it) => it / 100)), { finalFields: ["a"] }),
+      { a: 500 },
+      { a: 5 },
+      "bad_request",
+    ],
     [withA(z.number().transform(String)), { a: 5 }, { a: op.gte("5") }, "bad_request"],
     [z.object({ p: asText }), { p: '{"a":5}' }, { "p.a": 5 }, "bad_request"],
     [text, { a: 5 }, { a: 5 }, "bad_request"],

@@ -33,7 +33,9 @@ const isWithin = ({ least, most }: TextRange, text: string): boolean =>
 const caseless: Fold = (text) => text.toUpperCase().toLowerCase();
 
 const skeletonOf: Fold = (text) =>
-  caseless(caseless(text).normalize("NFKD")).replace(/\p{M}/gu, "").replaceAll("ς", "σ");
+  caseless(caseless(text).normalize("NFKD"))
+    .replace(/[\p{M}\t\n\r]/gu, "")
+    .replaceAll("ς", "σ");
 
 function skeletonsOf({ least, most }: TextRange): TextRange {
   const points = Array.from(least);
@@ -88,9 +90,9 @@ export class FoldedTexts {
     this.#range = range;
     this.#coarse = isCoarse ? (text) => skeletonOf(text).trim() : this.#fold;
     this.#wide = isCoarse ? skeletonsOf(range) : range;
-    const cases = foldings.filter((name) => name.endsWith("Case"));
-    const name = isCoarse ? "skeleton" : [...new Set(cases)].sort().join();
-    this.#changes = changesByFold.get(name) ?? changesOf(isCoarse ? skeletonOf : folderOf(cases));
+    const inner = foldings.filter((name) => !name.startsWith("trim"));
+    const name = isCoarse ? "skeleton" : [...new Set(inner)].sort().join();
+    this.#changes = changesByFold.get(name) ?? changesOf(isCoarse ? skeletonOf : folderOf(inner));
     changesByFold.set(name, this.#changes);
   }
 

@@ -6,12 +6,13 @@
  * passed the end of the page in those terms.
  *
  * An index has null for a missing field, but the query sees a default there. So the entries with null get runs of their own.
- * It also has null for an array or an object, which the filter tells from null. Older values can lie outside of the runs, so the plan
- * names the fields that the scan must search for them (`strays.ts`).
+ * It also has null for an array or an object, which the filter tells from null. Older values can lie outside of the runs. The scan
+ * searches for older spellings (`strays.ts`), and an audit for older types comes before the scan (`type-audits.ts`).
  */
 
 import { Buffer } from "node:buffer";
 import { textAfterPrefix } from "../../../../client/wire/key-order.ts";
+import { defaultMayHave } from "../../../../client/wire/missing-fields.ts";
 import {
   isConnective,
   keyField,
@@ -28,7 +29,6 @@ import type { FieldIndex } from "../state/index-list.ts";
 import type { FieldSelection } from "../state/index-view.ts";
 import {
   boundsOf,
-  defaultMayHave,
   fieldsIn,
   fitsEntry,
   passes,
@@ -42,7 +42,13 @@ import { keepsSpelling, mayStray, type Narrowing } from "./strays.ts";
 
 export interface PrefixQuery extends EvaluatedQuery {
   readonly prefix: string;
+  /** No plan may narrow or sort by these fields, because it could miss their older values. */
+  readonly unsure?: readonly string[];
 }
+
+/** The gaps of a search in a range would not fit into the conditions of a transaction. */
+const maySortBy = (field: string, query: PrefixQuery): boolean =>
+  query.unsure?.includes(field) !== true && !(query.conditions === true && mayStray(field, query));
 
 /** Without an index, `start` and `end` are whole keys. */
 export interface Run extends FieldSelection {
@@ -124,7 +130,11 @@ function sortsNullAsStored({ field, sort, nulls }: Order, query: WireQuery): boo
 
 function runOf(
   fixed: Fixed,
-  { index, query, skipsNull }: { index: FieldIndex | null; query: WireQuery; skipsNull?: boolean },
+  {
+    index,
+    query,
+    skipsNull,
+  }: { index: FieldIndex | null; query: PrefixQuery; skipsNull?: boolean },
 ): Run {
   const { equals, shown } = fixed;
   const terms = termsOf(query);
@@ -136,6 +146,7 @@ function runOf(
     const term = terms[depth];
     if (term?.field !== field || term.mode !== undefined || term.sort !== direction) break;
     if (!(skipsNull === true && depth === leads.length) && !sortsNullAsStored(term, query)) break;
+    if (field !== keyField && !maySortBy(field, query)) break;
     // A search finds only the strays in the first sorted field.
     if (depth > leads.length && mayStray(field, query)) break;
     depth++;
@@ -147,7 +158,7 @@ function runOf(
 }
 
 /** The runs for the entries that begin with `fixed`. */
-function runsOf(index: FieldIndex, fixed: Fixed, query: WireQuery, tests?: Tests): Run[] {
+function runsOf(index: FieldIndex, fixed: Fixed, query: PrefixQuery, tests?: Tests): Run[] {
   const next = index.fields[fixed.equals.length];
   const whole = runOf(fixed, { index, query });
   if (next === undefined) return [whole];
@@ -193,13 +204,13 @@ function covers({ fields }: FieldIndex, { where, totals, conditions }: WireQuery
   );
 }
 
-function planOf(index: FieldIndex, query: WireQuery, required: RequiredTests): Plan | null {
+function planOf(index: FieldIndex, query: PrefixQuery, required: RequiredTests): Plan | null {
   if (!index.fields.every(isQueryField)) return null;
   const runsMax = runsMaxOf(query);
   let [all, fixedCount] = [[nothingFixed], 0];
   const searched: Narrowing[] = [];
   for (const field of index.fields) {
-    const variants = variantsOf(field, required, query);
+    const variants = query.unsure?.includes(field) ? null : variantsOf(field, required, query);
     if (variants === null || all.length * variants.length > runsMax) break;
     const shown = variants.filter(([stored]) => keepsSpelling(field, stored, query));
     for (const { equals } of mayStray(field, query) ? all : [])
@@ -210,7 +221,8 @@ function planOf(index: FieldIndex, query: WireQuery, required: RequiredTests): P
   const rest = index.fields.slice(fixedCount);
   // An index of an array has several entries for a key, and none for an empty array.
   if (rest.some((field) => field.includes("[]"))) return null;
-  const tests = rest[0] === undefined ? undefined : required.get(rest[0]);
+  const tests =
+    rest[0] !== undefined && maySortBy(rest[0], query) ? required.get(rest[0]) : undefined;
   const runs = all.flatMap((fixed) => runsOf(index, fixed, query, tests));
   if (query.conditions === true && runs.length > runsMax) return null;
   for (const run of runs) {
@@ -252,6 +264,14 @@ export function planOfKeys(query: PrefixQuery, required = requiredIn(query.where
       : textAfterPrefix(beginning);
   const narrowing = (start ?? end) === undefined ? [] : plan.narrowing;
   return { ...plan, narrowing, runs: [{ ...run, start, end }], isUnique: false };
+}
+
+/** The fields by which the index of a plan narrows or sorts. */
+export function fieldsUsedBy({ index, runs, narrowing }: Plan): readonly string[] {
+  const sorted = runs.map(({ equals, leads, depth }) =>
+    depth > leads.length ? equals.length + depth - leads.length : 0,
+  );
+  return index?.fields.slice(0, Math.max(narrowing.length, ...sorted)) ?? [];
 }
 
 /** The earlier a figure, the more it counts. */

@@ -1,18 +1,30 @@
 /** Runs a query on one replica: chooses a plan (`plan.ts`), and scans it (`scan.ts`). */
 
-import { queryLimits } from "../../../../client/wire/query.ts";
+import { queryLimits, UnknownDefault } from "../../../../client/wire/query.ts";
+import { must } from "../../../base/assert.ts";
 import type { Failure, Result } from "../../../store/failure.ts";
 import type { FieldIndex } from "../state/index-list.ts";
-import { advisedIndex, planOfKeys, plansOf, type Plan, type PrefixQuery } from "./plan.ts";
+import {
+  advisedIndex,
+  fieldsUsedBy,
+  planOfKeys,
+  plansOf,
+  type Plan,
+  type PrefixQuery,
+} from "./plan.ts";
 import { rangeOfRun } from "./run-range.ts";
 import {
   overScanMax,
   replacedState,
   scan,
+  tooManyGaps,
+  unknowable,
   type ScanAccess,
   type ScanOptions,
   type Scanned,
 } from "./scan.ts";
+import { mayStray } from "./strays.ts";
+import { typesOfField, type TypeAudit, type TypeAudits } from "./type-audits.ts";
 
 export interface Found extends Scanned {
   readonly index: FieldIndex | null;
@@ -34,6 +46,8 @@ interface FindOptions extends Omit<ScanOptions, "scanMax"> {
   readonly indexes: readonly FieldIndex[];
   /** The revision at which the indexes were read. */
   readonly minRevision: number;
+  /** Without them, no plan narrows or sorts by a field with `storedTypes`. */
+  readonly audits?: TypeAudits;
 }
 
 export async function findMatches(
@@ -41,35 +55,99 @@ export async function findMatches(
   query: PrefixQuery,
   options: FindOptions,
 ): Promise<Result<Found> | AdvisedFailure> {
-  const { indexes } = options;
   const asked = query.scanMax ?? queryLimits.scanned;
   const scanMax = query.conditions
     ? Math.min(asked, queryLimits.scannedInTransaction)
     : // A list of keys has a run for each, and only a single run can end early.
       Math.max(asked, query.mayEndEarly ? queryLimits.listValues : 0);
-  let plan = await smallestOf(access, query.prefix, plansOf(indexes, query));
-  let found = await scan(access, query, plan, { ...options, scanMax });
+  const best = await scanOfBestPlan(access, query, { ...options, scanMax });
+  let { plan, found } = best;
   if (found === overScanMax && query.mayEndEarly === true) {
     plan = planOfKeys(query);
     found = await scan(access, query, plan, { ...options, scanMax });
   }
-  if (found === overScanMax) return tooManyKeys(query, plan, scanMax);
+  if (found === overScanMax)
+    return best.olderValue ?? tooManyKeys(query, plan, { ...options, scanMax });
   if (!found.ok) return found;
   if (found.revision < options.minRevision) return replacedState;
-  const advised = found.scanned > adviceKeysMin ? advisedIndex(query, plan) : undefined;
+  const advised = found.scanned > adviceKeysMin ? missingIndex(query, plan, options) : undefined;
   return { ...found, index: plan.index, advisedIndex: advised };
 }
 
-function tooManyKeys(query: PrefixQuery, plan: Plan, scanMax: number): AdvisedFailure {
-  const fields = advisedIndex(query, plan);
+type Options = FindOptions & ScanOptions;
+
+interface Attempt {
+  readonly plan: Plan;
+  readonly found: Result<Scanned>;
+  /** Names a value that has kept the query from a better plan. */
+  readonly olderValue: Failure | undefined;
+}
+
+/** Plans again without each field whose older values the plan could miss. */
+async function scanOfBestPlan(
+  access: ScanAccess,
+  query: PrefixQuery,
+  options: Options,
+): Promise<Attempt> {
+  const { indexes } = options;
+  const isTyped = (field: string): boolean => typesOfField(field, query) !== undefined;
+  // No condition could tell that old code has stored another type since the audit.
+  const audits = query.conditions === true ? undefined : options.audits;
+  const unsure = audits ? [] : indexes.flatMap(({ fields }) => fields.filter(isTyped));
+  let olderValue: Failure | undefined;
+  for (;;) {
+    const plan = await smallestOf(access, query.prefix, plansOf(indexes, { ...query, unsure }));
+    const used = fieldsUsedBy(plan);
+    const needed: TypeAudit[] = [];
+    for (const field of used.filter(isTyped)) {
+      const opened = must(audits, "a plan uses no unsure field").of(
+        plan.index as FieldIndex,
+        field,
+        query,
+      );
+      if (!opened.ok) return { plan, found: opened, olderValue };
+      needed.push(opened.audit);
+    }
+    // The scan must begin in the turn in which the audits are clean.
+    const open = needed.find(({ isClean }) => !isClean);
+    if (open === undefined) {
+      const found = await scan(access, query, plan, options);
+      if (found !== tooManyGaps) return { plan, found, olderValue };
+      unsure.push(...used.filter((field) => mayStray(field, query)));
+      continue;
+    }
+    const failure = await open.read();
+    if (failure !== null) return { plan, found: failure, olderValue };
+    if (open.found === undefined) continue;
+    unsure.push(open.field);
+    olderValue ??= unknowable(open.found, new UnknownDefault(open.field, "storedTypes"));
+  }
+}
+
+/** An index that exists may be of no use because of older values. */
+function missingIndex(query: PrefixQuery, plan: Plan, { indexes }: FindOptions) {
+  const advised = advisedIndex(query, plan);
+  return indexes.some(({ fields }) => fields.join() === advised?.join()) ? undefined : advised;
+}
+
+function tooManyKeys(query: PrefixQuery, plan: Plan, options: Options): AdvisedFailure {
+  const fields = missingIndex(query, plan, options);
   const hasNullRun = plan.runs.some(({ equals }) => equals.includes(null));
+  const used = fieldsUsedBy(plan);
+  const unsure = [
+    ...new Set([...options.indexes.flatMap((each) => each.fields), ...(fields ?? [])]),
+  ].filter(
+    (field) => !used.includes(field) && (typesOfField(field, query) || mayStray(field, query)),
+  );
+  const declaration = `let the transaction use an index of converted fields: call migrateAll(${JSON.stringify(unsure)}), and then declare them in json(schema, { finalFields })`;
   const remedies = [
     ...(fields ? [`create the index ${JSON.stringify(fields)}`] : []),
+    ...(query.conditions && unsure.length > 0 ? [declaration] : []),
     ...(hasNullRun && query.defaults ? ["write the defaults into the values that lack them"] : []),
     "narrow the filter",
     query.conditions ? "read outside a transaction" : "raise `scanMax`",
   ];
-  const detail = `the query has read more than ${scanMax} keys; ${remedies.join(", or ")}`;
+  const detail = `the query has read more than ${options.scanMax} keys; ${remedies.join(", or ")}`;
   return { ...overScanMax, detail, advisedIndex: fields };
 }
 

@@ -2,14 +2,17 @@
 
 import { textAfterPrefix } from "../../../../client/wire/key-order.ts";
 import {
+  hasDefaults,
+  objectsWithout,
+  unlessUnknown,
+} from "../../../../client/wire/missing-fields.ts";
+import {
   compareScalars,
   fieldReader,
   isConnective,
   isJsonObject,
   matcherOf,
-  UnknownDefault,
   type Defaults,
-  type JsonObject,
   type Scalar,
 } from "../../../../client/wire/query.ts";
 import { textStart } from "../state/field-encoding.ts";
@@ -87,26 +90,6 @@ export function boundsOf({ equals, startsWith, gt, gte, lt, lte }: Tests = {}): 
   return { start, end: isRange ? end : start };
 }
 
-/** One object for each level at which `field` can be missing. */
-function objectsWithout(field: string): JsonObject[] {
-  const names = field.replaceAll("[]", "").split(".");
-  return names.map((_, depth) =>
-    names.slice(0, depth).reduceRight<JsonObject>((inner, name) => ({ [name]: inner }), {}),
-  );
-}
-
-export const hasDefaults = ({ defaults = {}, unknownDefaults = [] }: Defaults): boolean =>
-  Object.keys(defaults).length + unknownDefaults.length > 0;
-
-export function unlessUnknown<T>(read: () => T): T | "unknown" {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof UnknownDefault) return "unknown";
-    throw error;
-  }
-}
-
 /** The values that a query may see in a field whose entry has null. Null itself is the first. */
 export function shownForNull(field: string, query: Defaults): readonly Scalar[] | "unknown" {
   if (!hasDefaults(query)) return [null];
@@ -114,13 +97,6 @@ export function shownForNull(field: string, query: Defaults): readonly Scalar[] 
   return unlessUnknown(() => [
     ...new Set([null, ...objectsWithout(field).map((each) => read(each, ""))]),
   ]);
-}
-
-/** Whether the default of an array may have the element. An index has no entry for that element. */
-export function defaultMayHave(field: string, has: Scalar, query: Defaults): boolean {
-  if (!hasDefaults(query)) return false;
-  const matches = matcherOf({ ...query, where: { [field]: { has } } });
-  return unlessUnknown(() => objectsWithout(field).some((each) => matches(each, ""))) !== false;
 }
 
 export const passes = (value: Scalar, tests: Tests | undefined): boolean =>

@@ -3,8 +3,9 @@
  * text, so a match contains its bytes between quotes. The filter still decides about each row that passes.
  */
 
+import { defaultMayHave } from "../../../../client/wire/missing-fields.ts";
 import { foldingsOf, keyField, type WireQuery } from "../../../../client/wire/query.ts";
-import { defaultMayHave, requiredIn } from "./required-tests.ts";
+import { requiredIn } from "./required-tests.ts";
 
 const backslash = 0x5c;
 const encoder = new TextEncoder();

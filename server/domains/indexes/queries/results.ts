@@ -21,6 +21,13 @@ export interface PlacedItem<Item> {
   readonly bytes: number;
 }
 
+/** The cursor of an item repeats its sorted texts. Short ones count as overhead. */
+const longTextBytesIn = (place: Place): number =>
+  place.reduce<number>(
+    (all, it) => all + (typeof it === "string" && it.length > 1_024 ? it.length : 0),
+    0,
+  );
+
 /** Keeps the first items of an order, which arrive in any order. */
 export class Page<Item> {
   readonly items: PlacedItem<Item>[] = [];
@@ -56,8 +63,9 @@ export class Page<Item> {
     return this.end === null || this.#compare(place, this.end) <= 0;
   }
 
-  add(item: Item, place: Place, bytes: number): void {
+  add(item: Item, place: Place, itemBytes: number): void {
     if (!this.admits(place)) return;
+    const bytes = itemBytes + longTextBytesIn(place);
     const { items } = this;
     // The first look is at the last item, because most rows arrive in order.
     let [low, high] = [0, items.length];
@@ -126,9 +134,13 @@ class ExactSum {
   }
 }
 
+const roundedSum = tooLarge(
+  "`sum` would round integers beyond 2^53; narrow the filter, or add the values in the program",
+);
+
 export class Totals {
   bytes = 0;
-  /** Set as soon as the totals have too many groups. */
+  /** Set as soon as the totals have too many groups, or a number that may be rounded. */
   failure: Failure | null = null;
   readonly #groups = new Map<Scalar, { count: number; readonly sum: ExactSum }>();
 
@@ -140,6 +152,7 @@ export class Totals {
     const group = this.#groups.get(value) ?? this.#newGroup(value);
     group.count += count;
     if (sum !== 0) group.sum.add(sum);
+    if (Math.abs(sum) > Number.MAX_SAFE_INTEGER) this.failure ??= roundedSum;
   }
 
   #newGroup(value: Scalar) {
@@ -161,8 +174,7 @@ export class Totals {
       count,
       sum: sum.value,
     }));
-    if (!totals.every(({ sum }) => Number.isFinite(sum)))
-      return tooLarge("the sum is too large for a number");
+    if (!totals.every(({ sum }) => Math.abs(sum) <= Number.MAX_SAFE_INTEGER)) return roundedSum;
     return (
       this.failure ?? { ok: true, totals: totals.sort((a, b) => compareScalars(a.value, b.value)) }
     );

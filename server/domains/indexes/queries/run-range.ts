@@ -1,6 +1,6 @@
 /** The entries or keys of a run, and the condition that they are unchanged. */
 
-import type { Place, RowOrder } from "../../../../client/wire/query.ts";
+import { indexedStartOf, type Place, type RowOrder } from "../../../../client/wire/query.ts";
 import { afterPrefix, compareKeys, type KeyRange } from "../../../state/commands/key-range.ts";
 import { rangeBehind } from "../../../state/keys/listing.ts";
 import { rangeOf } from "../../../store/options.ts";
@@ -8,6 +8,7 @@ import { encodeField } from "../state/field-encoding.ts";
 import { definitionOf } from "../state/field-index.ts";
 import { entryRange } from "../state/index-view.ts";
 import type { Plan, PrefixQuery, Run } from "./plan.ts";
+import { fitsEntry } from "./required-tests.ts";
 
 export const emptyRange: KeyRange = { start: "", end: "" };
 
@@ -31,6 +32,33 @@ export const nullsOf = ({ index }: Plan, { equals, skipsNull }: Run): string | n
 export const compareStart = ({ compare }: RowOrder, start: Place, place: Place): number =>
   compare([...start, ...place.slice(start.length)], place);
 
+/** The position of the first long text among the terms by which an index sorts the run, or -1. The entries are in order only up to the beginning of that text. */
+function longTextIn({ leads, depth, isSorted }: Run, place: Place, query: PrefixQuery): number {
+  // A listing sorts as its index does.
+  if (query.isListing === true) return -1;
+  const end = depth - Number(isSorted);
+  return place.findIndex((value, at) => at >= leads.length && at < end && !fitsEntry(value));
+}
+
+/** Whether all rows of the run after the row at `place` are also after `bound`. */
+export function hasPassed(
+  run: Run,
+  place: Place,
+  bound: Place,
+  { query, order }: Pick<Seek, "query" | "order">,
+): boolean {
+  const { leads, depth, isSorted } = run;
+  const long = longTextIn(run, place, query);
+  if (long < 0) {
+    const side = compareStart(order, [...leads, ...place.slice(leads.length, depth)], bound);
+    return side > 0 || (side === 0 && isSorted);
+  }
+  const cut = (whole: Place): Place => whole.with(long, indexedStartOf(whole[long] ?? null));
+  return (
+    compareStart(order, [...leads, ...cut(place).slice(leads.length, long + 1)], cut(bound)) > 0
+  );
+}
+
 interface Seek {
   readonly query: PrefixQuery;
   readonly plan: Plan;
@@ -46,7 +74,9 @@ export function rangeToScan(run: Run, { query, plan, order, after }: Seek): KeyR
   const nulls = query.conditions === true ? null : nullsOf(plan, run);
   const range = nulls === null ? whole : rangeBehind(whole, nulls, false, true);
   if (after === null) return range;
-  const { leads, depth, reverse, isSorted } = run;
+  const { leads, reverse } = run;
+  const long = longTextIn(run, after, query);
+  const { depth, isSorted } = long < 0 ? run : { depth: long + 1, isSorted: false };
   let side = compareStart(order, leads, after);
   if (side === 0 && nulls !== null && after[leads.length] === null)
     side = compareStart(order, [...leads, false], after);
@@ -68,7 +98,7 @@ export function rangeToScan(run: Run, { query, plan, order, after }: Seek): KeyR
 export function conditionOf(
   prefix: string,
   { index }: Plan,
-  { equals, start, end, reverse }: Run,
+  { equals, start, end, reverse }: Pick<Run, "equals" | "start" | "end" | "reverse">,
   seen: { readonly revision: number; readonly count: number; readonly last: string | undefined },
 ): object {
   const { prefix: _, ...definition } = index === null ? { prefix } : definitionOf(index);

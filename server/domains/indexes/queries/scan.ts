@@ -11,7 +11,7 @@
  * So a scan needs no history, and writes never restart it. Totals read only the entries of an index if those have all fields of the
  * query. An entry lacks the revision of its key, so such a scan remembers the changed keys for step 2.
  *
- * The searches for older values follow the runs (`strays.ts`). They are runs that skip entries, so these steps hold for them too.
+ * The searches for older spellings follow the runs (`strays.ts`). They are runs that skip entries, so these steps hold for them too.
  *
  * The first slices are ordinary work. Later ones take turns with those of all other scans (`server/budget/scan-budget.ts`).
  */
@@ -27,12 +27,12 @@ import {
   type JsonObject,
   type Place,
   type RowOrder,
-  type Scalar,
 } from "../../../../client/wire/query.ts";
 import type { Following, ReplicaAccess } from "../../../api/access/replica-access.ts";
 import { assert } from "../../../base/assert.ts";
 import type { ScanShare } from "../../../budget/scan-budget.ts";
 import type { Index } from "../../../raft/entry.ts";
+import type { Query } from "../../../state/commands/command.ts";
 import { isOverdue } from "../../../state/commands/dates.ts";
 import { afterKey, compareKeys, type KeyRange } from "../../../state/commands/key-range.ts";
 import type { Row, RowRevisions } from "../../../state/commands/row.ts";
@@ -53,9 +53,17 @@ import { entriesPrefix, entryKey, keyOfEntry } from "../state/index-rows.ts";
 import { objectsOfEntries } from "./entry-fields.ts";
 import type { Plan, PrefixQuery, Run } from "./plan.ts";
 import { QueueData } from "./queue-data.ts";
+import { fitsEntry } from "./required-tests.ts";
 import { mayHaveTexts, requiredTextsOf } from "./required-texts.ts";
 import { Page, resultBytesMax, tooLarge, Totals } from "./results.ts";
-import { compareStart, conditionOf, emptyRange, nullsOf, rangeToScan } from "./run-range.ts";
+import {
+  compareStart,
+  conditionOf,
+  emptyRange,
+  hasPassed,
+  nullsOf,
+  rangeToScan,
+} from "./run-range.ts";
 import { keepsSpelling, nextValueOf, searchesOf, type Search } from "./strays.ts";
 
 export type ScanAccess = Pick<ReplicaAccess, "responses" | "read" | "follow">;
@@ -87,6 +95,9 @@ export interface Scanned {
 /** The caller replaces it with advice. */
 export const overScanMax = tooLarge("the query has read too many keys");
 
+/** The gaps of the searches do not fit into the conditions of a transaction. The caller chooses another plan. */
+export const tooManyGaps = tooLarge("the query needs too many conditions");
+
 const [sliceRows, sliceEntries, sliceBytes, sliceGoneMax] = [256, 1_024, 256 << 10, 1_024];
 /** A slice costs as much as this many rows, and a row as much as this many bytes. */
 const [rowsPerSlice, bytesPerRow] = [8, 512];
@@ -94,10 +105,10 @@ const [rowsPerSlice, bytesPerRow] = [8, 512];
 const shortRows = 512;
 /** A search reads single entries for this many seeks. If it needs more, its entries are close together. */
 const shortSeeks = 32;
-/** A transaction has at most 128 conditions. */
+/** A transaction has at most 128 conditions, and a plan at most 100 runs for it. */
 const conditionsMax = 120;
 /** The processor time for a row is below this. */
-const rowMsMax = 0.02;
+export const rowMsMax = 0.02;
 /** The memory of a held row beside its key and value. */
 const rowOverheadBytes = 200;
 
@@ -115,7 +126,7 @@ export const replacedState = staleFailure(
 /** The reason why a value fails the query. */
 type Doubt = UnknownDefault | BadValue;
 
-const unknowable = (key: string, doubt: Doubt): Failure =>
+export const unknowable = (key: string, doubt: Doubt): Failure =>
   conflict(doubt.detailFor(key), doubt.reason);
 
 interface RunState {
@@ -143,11 +154,33 @@ const isEmpty = ({ start, end }: KeyRange): boolean => compareKeys(start, end) >
 const contains = ({ start, end }: KeyRange, key: string): boolean =>
   compareKeys(key, start) >= 0 && compareKeys(key, end) < 0;
 
-/** Null if the run takes the entry. Otherwise the start of the part that its search has left. */
-function skipOf({ search, beside }: RunState, entry: string, row: Row): string | null {
-  if (beside !== undefined && contains(beside.covered, entry)) return beside.covered.end;
-  return search?.skip(entry, row) ?? null;
+/** Whether the entry belongs to the run, or is a stray that its search looks for. */
+const isWanted = ({ search, beside }: RunState, entry: string): boolean =>
+  search === undefined || (!(beside && contains(beside.covered, entry)) && search.isStray(entry));
+
+interface SliceOptions {
+  /** Reads only the entries of an index. */
+  readonly indexOnly: boolean;
+  readonly reverse?: boolean;
+  readonly rowsMax?: number;
 }
+
+export const sliceOf = (
+  range: KeyRange,
+  { indexOnly, reverse = false, rowsMax = sliceRows }: SliceOptions,
+): Query => ({
+  type: "list",
+  range,
+  after: null,
+  reverse,
+  limit: indexOnly ? sliceEntries : rowsMax,
+  keysOnly: indexOnly,
+  indexOnly,
+  onlyKeys: true,
+  bytesMax: sliceBytes,
+  goneMax: sliceGoneMax,
+  groups: null,
+});
 
 /** A listed row may have the key of its entry. */
 const keyOf = ({ key }: Row): string => (isHidden(key) ? keyOfEntry(key) : key);
@@ -337,7 +370,7 @@ class Scan implements KeyFollower {
       state.left = emptyRange;
       return null;
     }
-    state.search?.narrow?.({ order: this.#order, after: this.#options.after, bound });
+    state.search?.narrow({ order: this.#order, after: this.#options.after, bound });
     let last: string | undefined;
     // One more row tells whether a further page exists.
     let rowsMax = run.depth > run.leads.length ? limit + Number(conditions !== true) : sliceRows;
@@ -358,12 +391,19 @@ class Scan implements KeyFollower {
       if (failure !== null) return failure;
       if (this.scanned > this.#options.scanMax && !this.#endsEarly(state, slice.passed))
         return overScanMax;
+      if (!this.#hasRoomFor(state.search?.gaps ?? [])) return tooManyGaps;
     }
-    if (conditions === true && state.search === undefined) {
-      const seen = { revision: this.#start.revision, count: state.count, last };
-      this.#conditions.push(conditionOf(prefix, this.#plan, run, seen));
+    if (conditions !== true) return null;
+    for (const { count, ...bounds } of state.search?.gaps ?? [{ count: state.count }]) {
+      const seen = { revision: this.#start.revision, count, last };
+      this.#conditions.push(conditionOf(prefix, this.#plan, { ...run, ...bounds }, seen));
     }
     return null;
+  }
+
+  #hasRoomFor(gaps: Search["gaps"]): boolean {
+    const fits = gaps.every(({ start, end = "" }) => fitsEntry(start) && fitsEntry(end));
+    return fits && this.#conditions.length + gaps.length <= conditionsMax;
   }
 
   /** `passed` is the last entry that the slice has read. */
@@ -385,22 +425,8 @@ class Scan implements KeyFollower {
     const { index } = this.#plan;
     const { reverse } = state.run;
     const indexOnly = this.#changedKeys !== null && state.search === undefined;
-    const found = await this.#access.read(
-      {
-        type: "list",
-        range: state.left,
-        after: null,
-        reverse,
-        limit: indexOnly ? sliceEntries : rowsMax,
-        keysOnly: indexOnly,
-        indexOnly,
-        onlyKeys: true,
-        bytesMax: sliceBytes,
-        goneMax: sliceGoneMax,
-        groups: null,
-      },
-      { level: "local" },
-    );
+    const slice = sliceOf(state.left, { indexOnly, reverse, rowsMax });
+    const found = await this.#access.read(slice, { level: "local" });
     if (!found.ok) return found;
     assert(found.answer.type === "list", "a list has a result of its type");
     const { rows, more, last: passed, rest } = found.answer;
@@ -457,13 +483,14 @@ class Scan implements KeyFollower {
   }
 
   /** Whether a search passes over the listed entry. It then continues at the next place where a stray can be. */
-  #skips(state: RunState, listed: Row): boolean {
-    if (state.search === undefined) return false;
-    if (!contains(state.left, listed.key)) return true;
-    const start = skipOf(state, listed.key, listed);
-    if (start !== null && compareKeys(start, state.left.start) > 0)
-      state.left = { ...state.left, start };
-    return start !== null;
+  #skips(state: RunState, { key }: Row): boolean {
+    const { search, beside, left } = state;
+    if (search === undefined) return false;
+    if (!contains(left, key)) return true;
+    if (isWanted(state, key)) return false;
+    const start = beside && contains(beside.covered, key) ? beside.covered.end : search.pass(key);
+    if (compareKeys(start, left.start) > 0) state.left = { ...left, start };
+    return true;
   }
 
   /** Whether only the value tells if the key belongs to a queue or to a nested store. */
@@ -484,7 +511,7 @@ class Scan implements KeyFollower {
       if (index !== null && !covers(index, key)) continue;
       for (const entry of this.#entriesOf(key, row))
         for (const state of this.#runs)
-          if (contains(state.left, entry) && skipOf(state, entry, row) === null)
+          if (contains(state.left, entry) && isWanted(state, entry))
             this.#take(state, entry, key, row);
     }
     return new Set(rows.map(({ key }) => key));
@@ -500,7 +527,8 @@ class Scan implements KeyFollower {
 
   /** Returns true if no later row of the run can change the result. `row` may have the key of its entry. */
   #take(state: RunState, entry: string, key: string, row: Row): boolean {
-    if (state.search !== undefined && !this.#notesStray(state.run, key, row)) return false;
+    state.search?.noteStray();
+    if (state.search !== undefined && !this.#isNewStray(key, row)) return false;
     state.count++;
     this.scanned++;
     if (state.nulls !== null && entry.startsWith(state.nulls)) return false;
@@ -513,19 +541,13 @@ class Scan implements KeyFollower {
     return false;
   }
 
-  /** False if the row comes to the result through another entry. In a transaction, each stray has its own condition. */
-  #notesStray({ equals }: Run, key: string, row: Row): boolean {
+  /** False if the row comes to the result through another entry. */
+  #isNewStray(key: string, row: Row): boolean {
     const entries = this.#entriesOf(key, row);
     const isCovered = (entry: string) => this.#runs.some(({ covered }) => contains(covered, entry));
     if (this.#strays.has(key) || (entries.length > 1 && entries.some(isCovered))) return false;
     this.#strays.add(key);
     this.#strayBytes += key.length + rowOverheadBytes;
-    if (this.#query.conditions !== true) return true;
-    const { revision } = this.#start;
-    this.#conditions.push({ prefix: key, unchanged: { revision, count: 1, last: key } });
-    const field = this.#plan.index?.fields[equals.length] as string;
-    if (this.#plan.runs.length + this.#strays.size > conditionsMax)
-      this.#fail(unknowable(key, new UnknownDefault(field, "storedTypes")));
     return true;
   }
 
@@ -594,10 +616,8 @@ class Scan implements KeyFollower {
       }
       page.add({ row: row.key === key ? row : { ...row, key }, doubt }, place, bytesOf(row));
     }
-    if (!this.#mayEnd(run)) return false;
-    const sorted: Scalar[] = [...run.leads, ...place.slice(run.leads.length, run.depth)];
-    const side = compareStart(order, sorted, page.bound as Place);
-    return side > 0 || (side === 0 && run.isSorted);
+    const query = this.#query;
+    return this.#mayEnd(run) && hasPassed(run, place, page.bound as Place, { query, order });
   }
 }
 

@@ -1,33 +1,25 @@
 /**
- * An index has a field as it is stored, and a query sees the field as it is read. A *stray* is an entry for which the two differ, so
- * that it lies outside of the runs although its row may belong to the result. Older code has stored it in one of two ways:
- *
- *   another type       "5" where `storedTypes` has only numbers. The filter then fails the query, as it does without an index.
- *   another spelling   " Ada" where `foldings` make "ada" of it. The filter then finds the row.
+ * An index has a text as it is stored, and a query sees it with its `foldings`. A *stray* is an entry for which the two differ, as
+ * " Ada" and "ada" do. It lies outside of the runs, although its row may belong to the result.
  *
  * After its runs, a plan *searches* each such field by which it narrows or sorts. A search skips the other entries, so it costs a
  * few seeks in an index without strays.
  *
- * An entry does not tell a stored null from a missing field, or an instant with an offset from its neighbours. To find these strays,
- * each query would have to read the other entries too. So a search leaves the nulls at the first row that lacks the field, and
- * takes all texts for instants.
+ * A *gap* reaches from a seek to the next entry that is no stray. Each stray lies in a gap, also one that is written later. So the
+ * gaps are the conditions of a transaction.
  */
 
-import { folderOf } from "../../../../client/wire/foldings.ts";
+import { folderOf, type Folding } from "../../../../client/wire/foldings.ts";
 import { textAfterPrefix } from "../../../../client/wire/key-order.ts";
 import {
-  fieldReader,
   foldingsOf,
-  storedTypesOf,
   type Place,
   type RowOrder,
   type Scalar,
-  type StoredType,
   type WireQuery,
 } from "../../../../client/wire/query.ts";
-import { afterPrefix, compareKeys, type KeyRange } from "../../../state/commands/key-range.ts";
-import type { Row } from "../../../state/commands/row.ts";
-import { encodeField, objectIn, textStart, typePrefixOf } from "../state/field-encoding.ts";
+import { compareKeys, type KeyRange } from "../../../state/commands/key-range.ts";
+import { encodeField, textStart } from "../state/field-encoding.ts";
 import { fieldTextLengthMax } from "../state/field-index.ts";
 import type { FieldIndex } from "../state/index-list.ts";
 import { entriesPrefix } from "../state/index-rows.ts";
@@ -35,7 +27,7 @@ import { entryRange } from "../state/index-view.ts";
 import { decodeFields } from "./entry-fields.ts";
 import { FoldedTexts, lastWith, type TextRange } from "./folded-texts.ts";
 import type { Run } from "./plan.ts";
-import { fitsEntry, unlessUnknown } from "./required-tests.ts";
+import { fitsEntry } from "./required-tests.ts";
 import { compareStart } from "./run-range.ts";
 
 /** The field after `run.equals`, by which a plan narrows or sorts. */
@@ -52,16 +44,16 @@ interface Window {
   readonly bound: Place | null;
 }
 
-export interface Search {
-  readonly range: KeyRange;
-  /** Null for a stray. For another entry, the start of the part that is left to search. */
-  skip(entry: string, row: Row): string | null;
-  /** Leaves out the strays that cannot be on the page. */
-  narrow?(window: Window): void;
+interface Gap {
+  readonly start: string;
+  /** Missing if the gap reaches beyond the last text. */
+  end?: string;
+  /** The strays in it. */
+  count: number;
 }
 
 export const mayStray = (field: string, query: WireQuery): boolean =>
-  storedTypesOf(field, query) !== undefined || foldingsOf(field, query) !== undefined;
+  foldingsOf(field, query) !== undefined;
 
 /** Whether a read shows this stored value of the field as it is spelled. */
 export function keepsSpelling(field: string, stored: Scalar, query: WireQuery): boolean {
@@ -76,14 +68,8 @@ export const nextValueOf = ({ id }: FieldIndex, { equals }: Run, entry: string):
 
 export function searchesOf(index: FieldIndex, query: WireQuery, narrowing: Narrowing): Search[] {
   const { run, values } = narrowing;
-  const field = index.fields[run.equals.length] as string;
-  const types = storedTypesOf(field, query);
   const ranges = values?.flatMap((it) => (typeof it === "string" ? { least: it, most: it } : []));
-  const texts = foldingsOf(field, query) === undefined ? [] : (ranges ?? textsOf(run));
-  return [
-    ...(types === undefined ? [] : [typeSearch(index, run, types)]),
-    ...texts.map((range) => spellingSearch(index, query, { run, range })),
-  ];
+  return (ranges ?? textsOf(run)).map((wanted) => new Search(index, query, run, wanted));
 }
 
 function textsOf({ start = "", end }: Run): TextRange[] {
@@ -92,48 +78,53 @@ function textsOf({ start = "", end }: Run): TextRange[] {
   return [{ least: start, most: isBeginning ? lastWith(start) : (end ?? lastWith("")) }];
 }
 
-function typeSearch(index: FieldIndex, run: Run, types: readonly StoredType[]): Search {
-  const range = entryRange(index.id, { equals: run.equals });
-  const field = index.fields[run.equals.length] as string;
-  function isStray(value: Scalar, row: Row): boolean {
-    if (value !== null) {
-      const isInstant = typeof value === "string" && types.includes("instant");
-      return !isInstant && !types.includes(typeof value as StoredType);
-    }
-    const read = fieldReader(field, { storedTypes: { [field]: types } });
-    return unlessUnknown(() => read(objectIn(row.value) ?? {}, "")) === "unknown";
-  }
-  return {
-    range,
-    skip(entry, row) {
-      const value = nextValueOf(index, run, entry);
-      return isStray(value, row) ? null : afterPrefix(range.start + typePrefixOf(value));
-    },
-  };
-}
+export class Search {
+  readonly range: KeyRange;
+  /** Empty outside of a transaction. */
+  readonly gaps: Gap[];
+  readonly #index: FieldIndex;
+  readonly #run: Run;
+  readonly #foldings: readonly Folding[];
+  readonly #wanted: TextRange;
+  #texts: FoldedTexts | null;
 
-function spellingSearch(
-  index: FieldIndex,
-  query: WireQuery,
-  { run, range: wanted }: { readonly run: Run; readonly range: TextRange },
-): Search {
-  const foldings = foldingsOf(index.fields[run.equals.length] as string, query) ?? [];
-  const fixed = entryRange(index.id, { equals: run.equals }).start;
-  const range = entryRange(index.id, { equals: run.equals, start: "" });
-  let texts: FoldedTexts | null = new FoldedTexts(foldings, wanted);
-  return {
-    range,
-    skip(entry) {
-      const text = nextValueOf(index, run, entry) as string;
-      if (fitsEntry(text) ? texts?.has(text) : texts?.mayBegin(text)) return null;
-      const next = texts?.after(text);
-      return next === undefined ? range.end : fixed + encodeField(next).slice(0, -1);
-    },
-    narrow(window) {
-      const narrowed = textsOnPage(run, wanted, window);
-      texts = narrowed && new FoldedTexts(foldings, narrowed);
-    },
-  };
+  constructor(index: FieldIndex, query: WireQuery, run: Run, wanted: TextRange) {
+    this.range = entryRange(index.id, { equals: run.equals, start: "" });
+    this.gaps = query.conditions === true ? [{ start: "", count: 0 }] : [];
+    this.#index = index;
+    this.#run = run;
+    this.#foldings = foldingsOf(index.fields[run.equals.length] as string, query) ?? [];
+    this.#wanted = wanted;
+    this.#texts = new FoldedTexts(this.#foldings, wanted);
+  }
+
+  /** Leaves out the strays that cannot be on the page. */
+  narrow(window: Window): void {
+    const narrowed = textsOnPage(this.#run, this.#wanted, window);
+    this.#texts = narrowed && new FoldedTexts(this.#foldings, narrowed);
+  }
+
+  isStray(entry: string): boolean {
+    const text = nextValueOf(this.#index, this.#run, entry) as string;
+    return (fitsEntry(text) ? this.#texts?.has(text) : this.#texts?.mayBegin(text)) === true;
+  }
+
+  noteStray(): void {
+    const gap = this.gaps.at(-1);
+    if (gap !== undefined) gap.count++;
+  }
+
+  /** Passes an entry that is no stray. Returns the start of the part that is left to search. */
+  pass(entry: string): string {
+    const text = nextValueOf(this.#index, this.#run, entry) as string;
+    const [next, gap] = [this.#texts?.after(text), this.gaps.at(-1)];
+    if (gap !== undefined) gap.end = text;
+    if (next === undefined) return this.range.end;
+    if (gap?.start === text && gap.count === 0) this.gaps.pop();
+    if (gap !== undefined) this.gaps.push({ start: next, count: 0 });
+    const fixed = entryRange(this.#index.id, { equals: this.#run.equals }).start;
+    return fixed + encodeField(next).slice(0, -1);
+  }
 }
 
 /** Null if the page has no text of the range. */
@@ -154,7 +145,7 @@ function textsOnPage(
       const first = textStart(text, fieldTextLengthMax);
       if (compareKeys(first, least) > 0) least = first;
     } else {
-      // A place has only the beginning of a long text.
+      // An entry has only the beginning of a long text.
       const last = fitsEntry(text) ? text : lastWith(textStart(text, fieldTextLengthMax));
       if (compareKeys(last, most) < 0) most = last;
     }

@@ -103,11 +103,11 @@ const queryBodyFields = {
   ),
   storedTypes: optionalField(
     jsonObject,
-    "By field, a list of `null`, `boolean`, `number`, `string` and `instant`. The query fails if it depends on a scalar of another type.",
+    "By field, a list of `null`, `boolean`, `number`, `string`, `instant` and `object`. The query fails if it depends on a value of another type.",
   ),
   foldings: optionalField(
     jsonObject,
-    "By field, a list of `toLowerCase`, `toUpperCase`, `trimStart`, `trimEnd`, `NFC`, `NFD`, `NFKC` and `NFKD`. The query sees the stored texts with these changes.",
+    "By field, a list of `toLowerCase`, `toUpperCase`, `trimStart`, `trimEnd`, `stripBreaks`, `NFC`, `NFD`, `NFKC` and `NFKD`. The query sees the stored texts with these changes.",
   ),
   scanMax: optionalField(
     natural,

@@ -56,6 +56,7 @@ import { countWithDefaults, hasOwnDefaults, rowsWithDefaults } from "./defaulted
 import type { PrefixQuery } from "../queries/plan.ts";
 import { findMatches } from "../queries/replica-queries.ts";
 import type { ScanAccess } from "../queries/scan.ts";
+import { TypeAudits } from "../queries/type-audits.ts";
 import { blockedAdvice, definitionText, limitTexts, progressText } from "./index-text.ts";
 import { foreignPlace, placePrefixOf, placesIn } from "./places.ts";
 
@@ -126,9 +127,11 @@ export const compareDefinitions = (a: FieldIndexDefinition, b: FieldIndexDefinit
 
 export class ReplicaIndexes implements IndexPort {
   readonly #options: ReplicaIndexesOptions;
+  readonly #audits: TypeAudits;
 
   constructor(options: ReplicaIndexesOptions) {
     this.#options = options;
+    this.#audits = new TypeAudits(options);
   }
 
   async create(definition: FieldIndexDefinition, options: OnceOptions = {}) {
@@ -252,7 +255,7 @@ export class ReplicaIndexes implements IndexPort {
       );
       const indexes = ready.filter((each) => !isNarrow(each));
       const scope = { indexes, after, minRevision: seen.revision, signal: options.signal };
-      const found = await findMatches(this.#options, query, scope);
+      const found = await findMatches(this.#options, query, { ...scope, audits: this.#audits });
       if (!found.ok && "advisedIndex" in found && indexes.length < ready.length)
         return { ...found, detail: `${found.detail}; ${narrowAdvice}` };
       if (!found.ok) return found;

@@ -33,6 +33,8 @@ const foldingSets: Folding[][] = [
   ["toUpperCase", "trimStart"],
   ["toLowerCase", "trimStart", "trimEnd"],
   ["trimEnd"],
+  ["trimStart", "trimEnd", "stripBreaks"],
+  ["stripBreaks", "NFC"],
   ["NFC"],
   ["NFD", "toUpperCase"],
   ["NFKC", "toLowerCase", "trimStart", "trimEnd"],

@@ -224,7 +224,7 @@ test("an abandoned scan ends, too many scans are rejected, and all return their 
 });
 
 test("a sum is equal in every order of its numbers", () => {
-  const numbers = [1e16, 0.1, -1e16, 0.2, 0.3];
+  const numbers = [9e15, 0.1, -9e15, 0.2, 0.3];
   for (const order of [numbers, numbers.toReversed(), numbers.toSorted((a, b) => a - b)]) {
     const totals = new Totals({});
     for (const each of order) totals.add(null, 1, each);

@@ -6,6 +6,7 @@ import type { JsonObject, QueryResponse, WireQuery } from "../../../../client/wi
 import { filterOf, ordersOf } from "../../../../server/domains/indexes/store/defaulted-listing.ts";
 import { findMatches } from "../../../../server/domains/indexes/queries/replica-queries.ts";
 import type { ScanAccess } from "../../../../server/domains/indexes/queries/scan.ts";
+import { TypeAudits } from "../../../../server/domains/indexes/queries/type-audits.ts";
 import { indexListOf } from "../../../../server/domains/indexes/state/index-list.ts";
 import { indexListKey } from "../../../../server/domains/indexes/state/index-rows.ts";
 import { Random } from "../../../raft/random.ts";
@@ -83,11 +84,13 @@ test("under writes, a result shows the instant at which its scan began", async (
         return found;
       },
     };
+    const audits = new TypeAudits(access);
     for (let round = 0; round < rounds / 3; round++) {
       const query = { ...random.query(), unknownDefaults: [], prefix };
       const found = await findMatches(access, query, {
         indexes: ready.filter(({ flat }) => !flat || query.flat),
         minRevision: 0,
+        audits,
         after: null,
         signal: undefined,
       });

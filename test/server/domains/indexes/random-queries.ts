@@ -41,10 +41,11 @@ const foldingSets = [
   ["toUpperCase", "trimEnd"],
   ["NFKC", "toLowerCase"],
 ] as const;
-/** An index cannot tell a stored null from a missing field. */
 const typeSets = [
-  ["null", "boolean", "number"],
+  ["null", "boolean", "number", "object"],
   ["null", "number", "string"],
+  ["boolean", "number", "string", "object"],
+  ["null", "boolean", "number", "string"],
 ] as const;
 
 /** At most 8 may have one prefix. */

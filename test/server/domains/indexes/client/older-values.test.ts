@@ -6,7 +6,7 @@ import * as assert from "uvu/assert";
 import * as v from "valibot";
 import { z } from "zod";
 import { z as z3 } from "zod/v3";
-import { json, op, type Client, type Codec } from "../../../../../client/client.ts";
+import { json, op, type Client, type Codec, type KvError } from "../../../../../client/client.ts";
 import { bytesOf } from "../../../../../client/values/bytes.ts";
 import { kvErrorOf } from "../../../../client/errors.ts";
 import { withStore } from "../../../../client/store.ts";
@@ -58,8 +58,8 @@ for (const [name, typing] of Object.entries({
   "Zod 3": z3.object({ d: z3.string().trim().toLowerCase().email() }),
   Valibot: v.object({ d: v.pipe(v.string(), v.trim(), v.toLowerCase()) }),
   ArkType: type({ d: type("string.trim").to("string.lower") }),
-  "a transform": withD(z.string().transform((text) => text.trim().toLowerCase())),
-  "a function": json((value) => withD(email).parse(value)),
+  "a union with a literal": withD(email.or(z.literal("")).or(z.number())),
+  "an intersection": withD(email).and(z.object({})),
 })) {
   story(`a query finds an older spelling: ${name}`, async (kv) => {
     const stored = { ada: " Ada@X.org", bob: "bob@x.org", cy: "cy@x.org", zoe: "ZOE@x.org\n" };
@@ -75,7 +75,7 @@ for (const [name, typing] of Object.entries({
   });
 }
 
-story("a schema that rejects all trial texts still tells its foldings", async (kv) => {
+story("a schema with a pattern tells its foldings", async (kv) => {
   const form = /^[A-Z]{2}\d$/;
   const stored = { a: "AB1", b: "ab1" };
   for (const typing of [
@@ -86,9 +86,9 @@ story("a schema that rejects all trial texts still tells its foldings", async (k
     const { store } = await storeOf(kv, typing, stored);
     assert.equal(await store.totals({ by: "d" }), [{ value: "AB1", count: 2, sum: 0 }]);
   }
-  const upper = z.preprocess((text: string) => text.toUpperCase(), z.string().regex(form));
-  const { keys } = await storeOf(kv, withD(upper), stored);
-  assert.equal(await keys({ where: { d: "AB1" } }), ["a", "b"]);
+  const urls = { a: " https://x.org/a\tb", b: "https://x.org/ab", c: "https://x.org/b" };
+  const { keys } = await storeOf(kv, withD(z.url()), urls, "d");
+  assert.equal(await keys({ where: { d: "https://x.org/ab" } }), ["a", "b"]);
 });
 
 story("a query finds older normal forms and elements, and each key once", async (kv) => {
@@ -102,13 +102,10 @@ story("a query finds older normal forms and elements, and each key once", async 
 });
 
 story("spellings that a read keeps apart stay apart", async (kv) => {
-  const ofDomain = (text: string) => text.replace(/@.*/, (domain) => domain.toLowerCase());
   for (const [d, one, other] of [
     [z.string(), "ada", "Ada"],
     [z.string().trim(), "ada", "Ada"],
     [z.string().toLowerCase(), "ada", " ada"],
-    [z.string().transform(ofDomain), "ada@x.org", "Ada@x.org"],
-    [z.union([z.literal("N/A"), email]), "n/a", "N/A"],
   ] as const) {
     const { keys } = await storeOf(kv, withD(d), { one, other }, "d");
     assert.equal(await keys({ where: { d: one } }), ["one"]);
@@ -146,10 +143,98 @@ story("a transaction notices a change of a value with an older spelling", async 
 
   const many = Object.fromEntries(Array.from({ length: 130 }, (_, at) => [at, "Ada"]));
   const crowded = (await storeOf(kv, withD(email), many, "d")).store;
-  const count = () => kv.transact((tx) => tx.count(crowded, { where }));
-  assert.match((await kvErrorOf(count())).message, 'migrateAll(["d"])');
-  await crowded.migrateAll(["d"]);
-  assert.is(await count(), 130);
+  assert.is(await kv.transact((tx) => tx.count(crowded, { where })), 130);
+});
+
+const day = new Date("2027-01-02");
+
+story("an index misses no value whose entry does not tell its type", async (kv) => {
+  const [dates, numbers] = [z.coerce.date().optional(), z.array(z.coerce.number())];
+  for (const [d, index, where, stored, others] of [
+    [dates, "d", op.gte(day), "2027-01-01T23:00:00-02:00", day],
+    [dates, "d", op.lt(day), "Jan 1 2027", day],
+    [dates, "d", op.lt(day), null, undefined],
+    [z.coerce.number(), "d", 5, [5], 1],
+    [numbers, "d[]", op.has(0), [null], [1]],
+  ] as const) {
+    const { old, store, keys } = await storeOf(kv, withD(d), { a: others, old: stored }, index);
+    const query = { where: { d: where } };
+    const repaired = async (key: string): Promise<string[]> => {
+      assert.match((await kvErrorOf(keys(query))).message, new RegExp(`/${key}.*migrateAll`));
+      await old.put(key, { d: others });
+      assert.equal((await store.findMany(query)).index, [index]);
+      return keys(query);
+    };
+    await repaired("old");
+    await old.put("later", { d: stored });
+    await repaired("later");
+  }
+});
+
+story("a node reads an index for older types once, and names such a value", async (kv, node) => {
+  const put = (key: number, d: unknown) => node.set(`t/${key}`, bytesOf(JSON.stringify({ d })));
+  for (let at = 0; at < 1_100; at++) put(at, new Date(at));
+  const store = kv.typed(withD(z.coerce.date()), "t/");
+  await store.index(["d"]).create();
+  const page = { orderBy: { d: "desc" }, limit: 2, scanMax: 10 } as const;
+  await store.findMany(page);
+  const before = node.responses.scans.scannedTotal;
+  put(0, day);
+  assert.is((await store.findMany(page)).items[0]?.key, "0");
+  assert.is(node.responses.scans.scannedTotal - before, 3);
+  // The audit keeps fewer keys than these.
+  for (let at = 1_000; at < 1_040; at++) put(at, "1970-01-01");
+  for (let at = 1_000; at < 1_039; at++) put(at, new Date(at));
+  assert.match((await kvErrorOf(store.findMany(page))).message, /t\/1039.*migrateAll/);
+  put(1_039, new Date(0));
+  assert.is((await store.findMany(page)).scanned, 3);
+
+  const first = (typed: typeof store) =>
+    kv.transact((tx) => tx.findFirst(typed, { orderBy: page.orderBy }));
+  assert.match((await kvErrorOf(first(store))).message, /migrateAll\(\["d"\]\).*finalFields/);
+  const final = kv.typed(json(withD(z.coerce.date()), { finalFields: ["d"] }), "t/");
+  assert.is((await first(final))?.key, "0");
+});
+
+story("an older form that old code writes during a transaction is a conflict", async (kv, node) => {
+  const Mixed = z.union([withD(z.number().default(1)), withD(z.string())]);
+  const tags = withD(z.array(z.string()).default(["new"]));
+  for (const [typing, index, stored, asked, older] of [
+    [withD(email), "d", "bob", { where: { d: "ada" } }, " Ada"],
+    [withD(email), "d", "bob", { where: { d: op.lt("b") }, ...byD }, "\u3000ada"],
+    [withD(z.coerce.number()), "d", 1, { where: { d: 5 } }, "5"],
+    [withD(z.coerce.date()), "d", day, { where: { d: op.lt(day) } }, "Jan 1 2027"],
+    [Mixed, "d", 2, { equals: [1] }, undefined],
+    [tags, "d[]", ["old"], { equals: ["new"] }, undefined],
+  ] as const) {
+    const { store } = await storeOf(kv, typing, { a: stored }, index);
+    let runs = 0;
+    const committed = kv.transact(async (tx) => {
+      runs++;
+      const found = await ("equals" in asked
+        ? tx.list(store.index([index] as never), asked as never)
+        : tx.findMany(store, asked as never));
+      if (runs === 1) node.set(`s${stores - 1}/old`, bytesOf(JSON.stringify({ d: older })));
+      tx.put(kv.typed(json()), "found", found.length);
+      return found.length;
+    });
+    const found = await committed.catch((error: KvError) => error.code);
+    assert.equal([runs, found], [2, stored === "bob" ? 1 : "conflict"], JSON.stringify(asked));
+  }
+});
+
+story("a transaction finds an address among many, beside other sign-ups", async (kv, node) => {
+  const put = (d: string) => node.set(`u/${d}`, bytesOf(JSON.stringify({ d })));
+  for (let at = 0; at < 1_100; at++) put(`u${at}@x.org`);
+  const users = kv.typed(withD(email), "u/");
+  await users.index(["d"], { unique: true }).create();
+  let runs = 0;
+  await kv.transact(async (tx) => {
+    assert.is(await tx.count(users, { where: { d: "U500@x.org" } }), 1);
+    if (runs++ === 0) put("u777a@x.org");
+    tx.put(kv.typed(json()), "seen", true);
+  });
+  assert.is(runs, 1);
 });
 
 test.run();

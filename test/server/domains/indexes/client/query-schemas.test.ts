@@ -6,7 +6,13 @@ import * as assert from "uvu/assert";
 import * as v from "valibot";
 import { z } from "zod";
 import { z as z3 } from "zod/v3";
-import { json, op, type Client, type Codec } from "../../../../../client/client.ts";
+import {
+  json,
+  op,
+  type Client,
+  type Codec,
+  type JsonOptions,
+} from "../../../../../client/client.ts";
 import { kvErrorOf } from "../../../../client/errors.ts";
 import { withStore } from "../../../../client/store.ts";
 
@@ -131,11 +137,10 @@ story("a value that a read converts rejects the query, until `migrateAll`", asyn
     [coerced, null, 0],
     [withD(z.coerce.number().min(5_000).max(6_000)), "5500", 5_500],
     [withD(z.coerce.string()), 5, "5"],
-    [withD(z.preprocess(Number, z.number())), "5", 5],
-    [v.object({ d: v.pipe(v.unknown(), v.transform(Number)) }), "5", 5],
-    [json((value) => coerced.parse(value)), "5", 5],
+    [v.object({ d: v.pipe(v.union([v.string(), v.number()]), v.toNumber()) }), "5", 5],
     [withD(z.coerce.date()), +instant, instant],
     [withD(z.coerce.date()), "2027-01-01T12:00:00+02:00", instant],
+    [withD(z.coerce.date().max(instant)), "2027-01-01T12:00:00+02:00", instant],
     [withD(isoCodec((date) => date.toISOString())), "2027-01-01T10:00:00Z", instant],
   ] as const) {
     const { store, count } = await storeOf(kv, typing, { a: { d: read }, old: { d: stored } });
@@ -153,6 +158,87 @@ story("a value that a read converts rejects the query, until `migrateAll`", asyn
   const { store } = await storeOf(kv, withD(z.coerce.number().optional()), { a: { d: 1 }, b: {} });
   await store.index(["d"]).create();
   assert.is((await store.totals({ sum: "d" }))[0]?.sum, 1);
+});
+
+const noDashes = (text: string) => text.replaceAll("-", "");
+const whole = <T extends { d: string }>(value: T) => ({ ...value, d: noDashes(value.d) });
+const Text = z.object({ d: z.string(), n: z.number() });
+const withText = (d: z.ZodType) => Text.extend({ d });
+
+story(
+  "a query of a field that a function reads is rejected, until the field is final",
+  async (kv) => {
+    const [vText, n] = [v.object({ d: v.string(), n: v.number() }), v.number()];
+    for (const [schema, isOfField] of [
+      [withText(z.string().transform(noDashes)), true],
+      [withText(z.preprocess(noDashes, z.string()).optional()), true],
+      [withText(z.string().overwrite(noDashes)), true],
+      [z3.object({ d: z3.string().transform(noDashes), n: z3.number() }), true],
+      [v.object({ d: v.pipe(v.string(), v.transform(noDashes)), n }), true],
+      [type({ d: type("string").pipe(noDashes), n: "number" }), true],
+      [Text.transform(whole), false],
+      [Text.overwrite(whole), false],
+      [v.pipe(vText, v.transform(whole)), false],
+      [type({ d: "string", n: "number" }).pipe(whole), false],
+      [(value: unknown) => whole(Text.parse(value)), false],
+    ] as const) {
+      const typed = (options?: JsonOptions) =>
+        kv.typed(json<unknown>(schema as never, options), `s${stores - 1}/`);
+      const { store, count } = await storeOf(kv, json(schema as never), {
+        old: { d: "1-2", n: 1 },
+      });
+      const remedy = /updateMany.*finalFields: \["d"\]/;
+      await refused(count({ d: "12" }), "bad_request", remedy);
+      await refused(store.findFirst({ orderBy: { d: "asc" } }), "bad_request", remedy);
+      await refused(store.totals({ by: "d" }), "bad_request", remedy);
+      assert.is(await count({ KEY: "old", ...(isOfField && { n: 1 }) }), 1);
+      await typed({ unknownFields: "drop" }).updateMany({ all: true }, (value) => value);
+      const final = typed({ finalFields: ["d"] });
+      assert.is(await final.count({ where: { d: "12" } }), 1);
+      assert.is((await final.findFirst({ orderBy: { d: "asc" } }))?.key, "old");
+    }
+  },
+);
+
+story("only the steps that are known exactly need no declaration", async (kv) => {
+  const lower = z.string().toLowerCase();
+  const lowering = z.codec(z.string(), z.string(), {
+    decode: (it) => it.toLowerCase(),
+    encode: String,
+  });
+  for (const [typing, where] of [
+    ...[z.string().slugify(), z.url({ normalize: true }), lower.or(z.literal("N/A")), lowering].map(
+      (d) => [withD(d), { d: "a" }] as const,
+    ),
+    [withD(z.stringbool()), { d: true }],
+    [withD(z.string().catch(({ value }) => String(value))), { d: "5" }],
+    [withD(z.object({ e: z.string() }).catch({ e: "a" })), { "d.e": "b" }],
+    [withD(z.array(z.string().transform(noDashes))), { d: op.has("a") }],
+    [withD(z.record(lower, z.string())), { "d.e": "a" }],
+    [v.object({ d: v.pipe(v.number(), v.toMaxValue(5)) }), { d: 5 }],
+    [type({ d: "string.capitalize" }), { d: "A" }],
+  ] as const)
+    await refused((await storeOf(kv, typing, {})).count(where), "bad_request", /finalFields/);
+  const cents = z.codec(z.int(), z.number(), {
+    decode: (it) => it / 100,
+    encode: (it) => 100 * it,
+  });
+  const plain = json<{ d: string }>();
+  for (const [typing, stored, d] of [
+    [withD(lower.refine(Boolean).brand().nullable().default("b")), "A", "a"],
+    [withD(z.lazy(() => z.string().normalize("NFKC").trim())), " \ufb01", "fi"],
+    [withD(cents), 500, 5],
+    [{ ...plain, decode: (bytes: Uint8Array) => plain.decode(bytes) }, "a", "a"],
+    [z3.object({ d: z3.lazy(() => z3.string().trim().brand()) }), " a", "a"],
+    [
+      v.object({ d: v.optional(v.pipe(v.string(), v.normalize("NFD"), v.brand("d"))) }),
+      "\u00e9",
+      "e\u0301",
+    ],
+    [type({ "d?": "string.normalize | null" }), "e\u0301", "\u00e9"],
+    [type({ d: "string.date.iso.parse" }), instant, instant],
+  ] as const)
+    assert.is(await (await storeOf(kv, typing, { a: { d: stored } })).count({ d }), 1);
 });
 
 const One = z.object({ k: z.literal(1), d: z.number().default(1) });

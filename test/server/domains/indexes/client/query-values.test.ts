@@ -80,4 +80,38 @@ test("a key with the name of a queue's data is no phantom of a query through a u
     }
   }));
 
+test("long texts that begin alike sort by their ends", () =>
+  withStore(async (kv) => {
+    const notes = kv.typed(json<{ t: string }>(), "t/");
+    for (const [key, end] of Object.entries({ 1: "c", 2: "a", 3: "b" }))
+      await notes.put(key, { t: "x".repeat(300) + end });
+    for (const isIndexed of [false, true]) {
+      if (isIndexed) await notes.index(["t"]).create();
+      const orderBy = { t: "asc" } as const;
+      const first = await notes.findMany({ orderBy, limit: 1 });
+      const rest = await notes.findMany({ orderBy, cursor: first.cursor });
+      assert.is([...first.items, ...rest.items].map(({ key }) => key).join(), "2,3,1");
+      assert.is((await notes.findFirst({ orderBy: { t: "desc" } }))?.key, "1");
+    }
+  }));
+
+test("a sum or an order that would round integers is rejected", () =>
+  withStore(async (kv) => {
+    const store = kv.typed(json<{ n: number }>(), "t/");
+    const numbers = {
+      a: "9007199254740990",
+      b: "1",
+      c: "2",
+      d: "9007199254740993",
+      e: "-9007199254740992",
+    };
+    for (const [key, n] of Object.entries(numbers)) await kv.put(`t/${key}`, `{"n":${n}}`);
+    const sumOf = (...keys: string[]) => store.totals({ where: { KEY: op.in(keys) }, sum: "n" });
+    assert.is((await sumOf("a", "b"))[0]?.sum, Number.MAX_SAFE_INTEGER);
+    for (const keys of ["abc", "de"])
+      assert.is((await kvErrorOf(sumOf(...keys.split("")))).code, "too_large");
+    assert.match((await kvErrorOf(store.findFirst({ orderBy: { n: "desc" } }))).message, "2^53");
+    assert.is((await store.findFirst({ where: { n: op.gt(0) }, orderBy: { n: "asc" } }))?.key, "b");
+  }));
+
 test.run();
