@@ -15,20 +15,27 @@ function decodeNumber(digits: string): number {
 }
 
 // oxlint-disable-next-line no-control-regex
-const encodedField = /a|b([01])|c([\da-f]{16})|d([^\u0001]*)\u0001/gy;
+const encodedField = /a|b([01])|c([\da-f]{16})|d([^\u0001]*)\u0001/y;
 
 /** A long text lacks its end. Null if `encoded` is not a series of fields. */
 export function decodeFields(encoded: string): Scalar[] | null {
-  const parts = [...encoded.matchAll(encodedField)];
-  if (parts.reduce((length, [part]) => length + part.length, 0) !== encoded.length) return null;
-  return parts.map(([, flag, digits, text]) => {
-    if (text !== undefined)
-      // oxlint-disable-next-line no-control-regex
-      return text.replace(/\u0002(?:h.*|(\d))/g, (_, low?: string) =>
-        low ? String.fromCharCode(+low) : "",
-      );
+  const values: Scalar[] = [];
+  for (encodedField.lastIndex = 0; encodedField.lastIndex < encoded.length;) {
+    const part = encodedField.exec(encoded);
+    if (part === null) return null;
+    values.push(valueOf(part));
+  }
+  return values;
+}
+
+function valueOf([, flag, digits, text]: RegExpExecArray): Scalar {
+  if (text === undefined)
     return digits === undefined ? (flag === undefined ? null : flag === "1") : decodeNumber(digits);
-  });
+  if (!text.includes("\u0002")) return text;
+  // oxlint-disable-next-line no-control-regex
+  return text.replace(/\u0002(?:h.*|(\d))/g, (_, low?: string) =>
+    low ? String.fromCharCode(+low) : "",
+  );
 }
 
 /** U+FFFD may stand for half of a surrogate pair. */

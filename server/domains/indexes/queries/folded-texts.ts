@@ -55,12 +55,20 @@ interface Change {
 
 const changesByFold = new Map<string, readonly Change[]>();
 
-/** In the order of their code points. The other planes have neither case, marks nor decompositions. */
+/** The other code points have neither case, marks nor decompositions. */
+const changingPoints = [
+  [0, 0x2_0000],
+  [0x2_f800, 0x2_fb00],
+  [0xe_0100, 0xe_0200],
+] as const;
+
+/** In the order of their code points. */
 function changesOf(fold: Fold): Change[] {
   const changes: Change[] = [];
-  for (const plane of [0, 1, 2, 14])
-    for (let start = plane << 16; start < (plane + 1) << 16; start += 256) {
-      const points = Array.from({ length: 256 }, (_, at) => start + at);
+  const offsets = [...Array(64).keys()];
+  for (const [first, end] of changingPoints)
+    for (let start: number = first; start < end; start += offsets.length) {
+      const points = offsets.map((at) => start + at);
       const block = String.fromCodePoint(...points);
       if (fold(block) === block && !/\s/.test(block)) continue;
       for (const point of points) {

@@ -47,7 +47,7 @@ interface FindOptions extends Omit<ScanOptions, "scanMax"> {
   /** The revision at which the indexes were read. */
   readonly minRevision: number;
   /** Without them, no plan narrows or sorts by a field with `storedTypes`. */
-  readonly audits?: TypeAudits;
+  readonly audits?: TypeAudits | undefined;
 }
 
 export async function findMatches(
@@ -83,7 +83,7 @@ interface Attempt {
   readonly olderValue: Failure | undefined;
 }
 
-/** Plans again without each field whose older values the plan could miss. */
+/** Plans again without each field whose older values the plan could miss. A query that is short without an audit does not wait for a long one. */
 async function scanOfBestPlan(
   access: ScanAccess,
   query: PrefixQuery,
@@ -115,6 +115,15 @@ async function scanOfBestPlan(
       if (found !== tooManyGaps) return { plan, found, olderValue };
       unsure.push(...used.filter((field) => mayStray(field, query)));
       continue;
+    }
+    if (await open.isLong()) {
+      const scanMax = Math.min(options.scanMax, adviceKeysMin);
+      const meanwhile = await scanOfBestPlan(access, query, {
+        ...options,
+        audits: undefined,
+        scanMax,
+      });
+      if (meanwhile.found !== overScanMax) return meanwhile;
     }
     const failure = await open.read();
     if (failure !== null) return { plan, found: failure, olderValue };

@@ -14,6 +14,9 @@ const textsMax = 2;
 /** A search compares up to the whole text at each place, so it uses only this many bytes. */
 const textBytesMax = 32;
 
+export const quotedBytesOf = (text: string): Uint8Array =>
+  encoder.encode(`"${text}"`).subarray(0, textBytesMax);
+
 /** The bytes that each match without a backslash contains. All scanned rows have the fields of `narrowing` anyway. */
 export function requiredTextsOf(query: WireQuery, narrowing: readonly string[]): Uint8Array[] {
   const texts: Uint8Array[] = [];
@@ -24,7 +27,7 @@ export function requiredTextsOf(query: WireQuery, narrowing: readonly string[]):
     if (Object.keys(query.storedTypes ?? {}).some((name) => name.startsWith(field))) continue;
     if (foldingsOf(field, query) !== undefined) continue;
     if (texts.length < textsMax && !defaultMayHave(field, text, query))
-      texts.push(encoder.encode(`"${text}"`).subarray(0, textBytesMax));
+      texts.push(quotedBytesOf(text));
   }
   return texts;
 }

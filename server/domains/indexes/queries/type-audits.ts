@@ -32,11 +32,14 @@ import { covers, indexListOf, type FieldIndex } from "../state/index-list.ts";
 import { entriesPrefix, indexListKey, keyOfEntry } from "../state/index-rows.ts";
 import { entryRange } from "../state/index-view.ts";
 import { decodeFields } from "./entry-fields.ts";
+import { mayHaveTexts, quotedBytesOf } from "./required-texts.ts";
 import { rowMsMax, sliceOf, type ScanAccess } from "./scan.ts";
 
 /** Each write informs each audit. */
 const auditsMax = 256;
 const keptKeysMax = 16;
+/** These slices do not wait for other scans. */
+const shortSlices = 4;
 
 /** The stored types that concern a field of an index. `tags` and `tags[]` concern each other. Undefined without such types. */
 export function typesOfField(field: string, query: Defaults): Defaults["storedTypes"] {
@@ -84,6 +87,8 @@ export class TypeAudit implements KeyFollower {
   readonly #hasOtherType: ReturnType<typeof otherTypeFinder>;
   /** Undefined for the types of elements. No entry tells all of them, so the audit reads the keys. */
   readonly #types: readonly StoredType[] | undefined;
+  /** A value without the name of the field needs no parsing. */
+  readonly #names: readonly Uint8Array[];
   readonly #whole: KeyRange;
   /** The keys with another type. Each further such key is in `#left`. */
   readonly #keys = new Set<string>();
@@ -92,11 +97,13 @@ export class TypeAudit implements KeyFollower {
   #changedKeys: Set<string> | null = null;
   #following: Following | null = null;
   #reading: Promise<Failure | null> | null = null;
+  #turnsLong = Promise.withResolvers<true>();
 
   constructor(access: ScanAccess, index: FieldIndex, field: string, given: Defaults) {
     this.field = field;
     this.#access = access;
     this.#index = index;
+    this.#names = field.replaceAll("[]", "").split(".").slice(-1).map(quotedBytesOf);
     this.#hasOtherType = otherTypeFinder(field.replace(/\[\]$/, ""), given);
     this.#types =
       field.includes("[]") || storedTypesOf(`${field}[]`, given)
@@ -135,7 +142,13 @@ export class TypeAudit implements KeyFollower {
 
   /** Resolves when the audit is clean, has found a key, or has ended. */
   read(): Promise<Failure | null> {
+    if (this.#reading === null) this.#turnsLong = Promise.withResolvers();
     return (this.#reading ??= this.#readSlices().finally(() => (this.#reading = null)));
+  }
+
+  /** Starts `read`, and resolves to whether it needs more than its first slices. */
+  isLong(): Promise<boolean> {
+    return Promise.race([this.read().then(() => false), this.#turnsLong.promise]);
   }
 
   // ------------------------------------------------------------------ called by the state machine
@@ -158,7 +171,8 @@ export class TypeAudit implements KeyFollower {
   // ------------------------------------------------------------------ slices
 
   #isOfOtherType(key: string, { value }: Row): boolean {
-    const object = !isHidden(key) && covers(this.#index, key) ? objectIn(value) : null;
+    if (isHidden(key) || !covers(this.#index, key)) return false;
+    const object = mayHaveTexts(value, this.#names) ? objectIn(value) : null;
     return object !== null && this.#hasOtherType(object, "");
   }
 
@@ -173,9 +187,11 @@ export class TypeAudit implements KeyFollower {
     try {
       let needsValues = this.#types === undefined;
       for (let slices = 0; this.#left !== null && this.#keys.size === 0 && this.isValid; slices++) {
-        const stop = slices < 2 ? null : await share.nextSlice();
+        const isLong = slices >= shortSlices;
+        if (isLong) this.#turnsLong.resolve(true);
+        const stop = isLong ? await share.nextSlice() : null;
         if (stop !== null) return stop;
-        const spend = slices < 2 ? null : scans.time();
+        const spend = isLong ? scans.time() : null;
         const slice = await this.#readSlice(this.#left, needsValues);
         if (!slice.ok) return slice;
         spend?.(slice.count * rowMsMax);

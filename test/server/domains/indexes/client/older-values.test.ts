@@ -196,6 +196,15 @@ story("a node reads an index for older types once, and names such a value", asyn
   assert.is((await first(final))?.key, "0");
 });
 
+story("a short query does not wait until a node has read a long index", async (kv, node) => {
+  for (let at = 0; at < 1_000; at++) node.set(`t/${at}`, bytesOf(`{"org":${at % 100}}`));
+  const store = kv.typed(z.object({ org: z.number(), d: z.coerce.date().optional() }), "t/");
+  await store.index(["org", "d"]).create();
+  const query = { where: { org: 7 }, orderBy: { d: "asc" }, limit: 1 } as const;
+  assert.is((await store.findMany(query)).scanned, 10);
+  assert.is((await store.findMany({ ...query, scanMax: 3 })).scanned, 2);
+});
+
 story("an older form that old code writes during a transaction is a conflict", async (kv, node) => {
   const Mixed = z.union([withD(z.number().default(1)), withD(z.string())]);
   const tags = withD(z.array(z.string()).default(["new"]));
