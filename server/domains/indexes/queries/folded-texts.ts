@@ -74,7 +74,7 @@ function changesOf(fold: Fold): Change[] {
       for (const point of points) {
         const text = String.fromCodePoint(point);
         // A sigma has another lower case at the end of a word.
-        for (const result of new Set([fold(text), fold(`a${text}`).slice(1)])) {
+        for (const result of text === "Σ" ? [fold(text), fold("aΣ").slice(1)] : [fold(text)]) {
           const isBlank = /^\s/.test(result);
           if (isBlank || result !== text)
             changes.push({ point, first: result.codePointAt(0), isBlank });
