@@ -180,7 +180,7 @@ story(
     const takes = new Map<string, string>();
     const { kv } = relayedClient(lab, async (request, send) => {
       const response = await send();
-      if (!/\/(?:next|take)$/.test(request.path)) return response;
+      if (!/\/(?:next|take|offer)$/.test(request.path)) return response;
       type Taken = { token: string; group: string };
       const body = (await response.clone().json()) as { job?: Taken | null; jobs?: Taken[] };
       for (const { token, group } of body.jobs ?? (body.job ? [body.job] : []))
