@@ -570,10 +570,12 @@ function supervise(
       }
       return never();
     };
-    const { kv } = relayedClient(lab, async ({ path }, send) => {
-      if (isDead || diesAt(path)) return die();
+    const { kv } = relayedClient(lab, async ({ path, headers }, send) => {
+      // A held claim waits beside a handler, which would notice that its client is closed.
+      const diesNow = () => isDead || (!new Headers(headers).has("kv-take") && diesAt(path));
+      if (diesNow()) return die();
       const response = await send();
-      return isDead || diesAt(path) ? die() : response;
+      return diesNow() ? die() : response;
     });
     state.stop = () => kv[Symbol.dispose]();
     startWorker(kv.jobs("q"), (job) => handler(job, die, kv), { ttl: "1s", concurrency: 4 });
