@@ -98,4 +98,17 @@ test("keys that come and go are found as in a map, whenever the rows are flushed
   });
 });
 
+test("a range that was empty shows a new key during its flush, and after it", () => {
+  withScene((scene) => {
+    const keysIn = (prefix: string) =>
+      scene.list({ range: prefixRange(prefix), reverse: false, keysOnly: true, limit: 9 }).rows;
+    const counts = () => ["a/", "b/", "c/"].map((prefix) => keysIn(prefix).length);
+    assert.equal(counts(), [0, 0, 0]);
+    for (const key of ["a/1", "c/1"]) scene.put(key, "v");
+    do assert.equal(counts(), [1, 0, 1]);
+    while (scene.store.flushSome(1) === "more");
+    assert.equal(counts(), [1, 0, 1]);
+  });
+});
+
 test.run();
