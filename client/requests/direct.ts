@@ -20,11 +20,13 @@ export interface DirectPort {
 }
 
 export class DirectRequests implements DirectPort {
+  readonly #net: Net;
   readonly #sockets: Sockets;
   readonly #observer: Observer | null;
   readonly #routes = new FetchRoutes();
 
   constructor(net: Net, observer: Observer | null, closing: AbortSignal) {
+    this.#net = net;
     this.#sockets = new Sockets(net, closing);
     this.#observer = observer;
   }
@@ -38,7 +40,9 @@ export class DirectRequests implements DirectPort {
   ask(origin: string, request: PlainRequest, options: DirectOptions): Exchange | null {
     if (isFetchReplaced() || options.signal?.aborted === true) return null;
     const host = origin.slice(origin.indexOf("//") + 2);
-    const isDirect = origin.startsWith("https:") ? mayUseTls() : this.#routes.isDirect(host);
+    const isDirect = origin.startsWith("https:")
+      ? mayUseTls(this.#net)
+      : this.#routes.isDirect(host);
     if (!isDirect || !this.#sockets.canAsk(origin, options)) return null;
     const bytes = encodedRequest(host, request);
     if (bytes === null) return null;

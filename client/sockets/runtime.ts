@@ -17,6 +17,8 @@ export interface Net {
     readonly keepAlive: boolean;
     readonly keepAliveInitialDelay: number;
   }): NetSocket;
+  /** The options of `node:tls` for a program that has certificates of its own, and does not use the runtime's `fetch`. */
+  readonly certificates?: () => object;
 }
 
 /** The parts of `node:tls` that the client uses. */
@@ -102,7 +104,8 @@ export function openSocket(net: Net, origin: string, onOpen: () => void): NetSoc
   const tls = runtime.process?.getBuiltinModule?.("node:tls") as Tls;
   // RFC 6066, section 3: an IP address is no server name.
   const servername = /^[\d.]+$|:/.test(host) ? undefined : host;
-  const socket = tls.connect({ host, port, servername, ALPNProtocols: ["http/1.1"] });
+  const own = net.certificates?.();
+  const socket = tls.connect({ ...own, host, port, servername, ALPNProtocols: ["http/1.1"] });
   socket.setNoDelay(true);
   socket.setKeepAlive(true, keepAliveMs);
   return socket.on("secureConnect", onOpen);
@@ -112,7 +115,8 @@ export function openSocket(net: Net, origin: string, onOpen: () => void): NetSoc
  * Whether requests to `https://` may use sockets. On Bun they are slower than `fetch`. On Deno, `node:tls` and `fetch` can
  * trust different certificates. A dispatcher other than the default one may have its own CAs, a client certificate or a proxy.
  */
-export const mayUseTls = (): boolean => isNode && connectorOfFetch() === "Agent";
+export const mayUseTls = (net: Net): boolean =>
+  net.certificates !== undefined || (isNode && connectorOfFetch() === "Agent");
 
 /** The program has given the global `fetch` another meaning, as tests do. */
 export const isFetchReplaced = (): boolean => globalThis.fetch !== ownFetch;

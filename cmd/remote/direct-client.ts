@@ -3,8 +3,17 @@
 import { Client, connect, type ConnectOptions } from "../../client/client.ts";
 import type { LocalPort } from "../../client/keyspaces/connections.ts";
 import { DirectRequests } from "../../client/requests/direct.ts";
+import { netOfRuntime } from "../../client/sockets/runtime.ts";
 import { tokenOption } from "../../node/outbound/access-token.ts";
-import { HttpTransport, userAgent } from "../../node/outbound/http-transport.ts";
+import { clientCertificates } from "../../node/outbound/certificates.ts";
+import { HttpTransport, tlsOptionsOf, userAgent } from "../../node/outbound/http-transport.ts";
+import { must } from "../../server/base/assert.ts";
+
+/**
+ * Over TLS, sockets take over after this many responses of a node. `HttpTransport` names the flags that correct a certificate,
+ * and a short command needs no second handshake.
+ */
+const firstResponses = 4;
 
 export function directClient(
   endpoints: readonly string[],
@@ -17,19 +26,34 @@ export function directClient(
 ): Client {
   const given = { eachNodeOnce: true, ...options, ...tokenOption(), discover: false, fetch };
   if (sockets === null) return connect(endpoints, given);
-  return new Client(endpoints, { ...given, sharedRequests: false }, sockets);
+  const responses = new Map<string, number>();
+  const counting: typeof fetch = async (url, init) => {
+    const response = await fetch(url, init);
+    const { origin } = new URL(url);
+    responses.set(origin, (responses.get(origin) ?? 0) + 1);
+    return response;
+  };
+  const isEarly = (origin: string): boolean =>
+    origin.startsWith("https:") && (responses.get(origin) ?? 0) < firstResponses;
+  const port: LocalPort = {
+    ...sockets,
+    ask: (origin, ...rest) => (isEarly(origin) ? null : sockets.ask(origin, ...rest)),
+  };
+  return new Client(endpoints, { ...given, fetch: counting, sharedRequests: false }, port);
 }
 
-/** The sockets of the client library, for requests without TLS. They need half of the processor time of `node:http`. */
+/** The sockets of the client library. They need half of the processor time of `node:http`. */
 export function librarySockets(): LocalPort {
-  const sockets = DirectRequests.open(null, new AbortController().signal);
+  const { connect } = must(netOfRuntime(), "a command has sockets");
+  const net = { connect, certificates: () => tlsOptionsOf(clientCertificates()) };
+  const sockets = new DirectRequests(net, null, new AbortController().signal);
   return {
     isRemote: true,
     ask(origin, request, options) {
-      // Only `HttpTransport` has the certificates of the command, and resends a wait that meets a closed connection.
-      if (origin.startsWith("https:") || options.isHeld === true) return null;
+      // Only `HttpTransport` resends a wait that meets a closed connection.
+      if (options.isHeld === true) return null;
       const headers = { "User-Agent": userAgent, ...request.headers };
-      return sockets?.ask(origin, { ...request, headers }, options) ?? null;
+      return sockets.ask(origin, { ...request, headers }, options);
     },
   };
 }

@@ -97,15 +97,16 @@ export class HttpTransport {
     const { ca, pair } = uses;
     const last = this.#secureAgents.at(-1);
     if (last !== undefined && last.uses.ca === ca && last.uses.pair === pair) return last.agent;
-    const agent = new (secureModule().Agent)({
-      keepAlive: true,
-      ...(ca === undefined ? {} : { ca }),
-      ...(pair === undefined ? {} : { cert: pair.certificate, key: pair.key }),
-    });
+    const agent = new (secureModule().Agent)({ keepAlive: true, ...tlsOptionsOf(uses) });
     this.#secureAgents.push({ agent, uses });
     return agent;
   }
 }
+
+export const tlsOptionsOf = ({ ca, pair }: ClientCertificates): https.AgentOptions => ({
+  ...(ca === undefined ? {} : { ca }),
+  ...(pair === undefined ? {} : { cert: pair.certificate, key: pair.key }),
+});
 
 /** The request certainly did not reach a node. */
 class UnsentError extends Error {

@@ -11,7 +11,7 @@ import { useCertificates } from "../../node/outbound/certificates.ts";
 import { HttpTransport } from "../../node/outbound/http-transport.ts";
 import { loadTimeoutMs } from "../faults/form.ts";
 import { Cluster } from "./cluster.ts";
-import { root } from "./executable.ts";
+import { commandLineOf, root } from "./executable.ts";
 import { createdCertificates, renewal, runKv, tlsForms } from "./https-scene.ts";
 import { KvProcess } from "./process.ts";
 import { scenario } from "./scope.ts";
@@ -177,6 +177,15 @@ scenario(
       const refused = await runKv(scope, words, { code: 3 });
       // A node that resets the connection may do so before the client has read the reason.
       assert.match(refused, /only clients with a certificate; name yours with --cert|ECONNRESET/);
+    }
+    // After its first requests, a shell changes to the sockets of the library.
+    const input = `${"incr n\n".repeat(12)}del n\n`;
+    for (const form of tlsForms) {
+      const [program = "", ...words] = commandLineOf(form);
+      words.push("shell", "--endpoints", endpoints[0] ?? "", "--ca-file", ca, ...shown);
+      const shell = spawnSync(program, words, { input, encoding: "utf8", timeout: commandMs });
+      assert.is(shell.status, 0, shell.stderr);
+      assert.match(shell.stdout, /^12\b/m);
     }
   },
 );
