@@ -10,13 +10,13 @@ import { addressOfUrl } from "./origin.ts";
 
 /** The parts of `node:net` that the client uses. Its types are not imported, because browsers do not have them. */
 export interface Net {
-  connect(options: {
+  readonly connect: (options: {
     readonly host: string;
     readonly port: number;
     readonly noDelay: boolean;
     readonly keepAlive: boolean;
     readonly keepAliveInitialDelay: number;
-  }): NetSocket;
+  }) => NetSocket;
   /** The options of `node:tls` for a program that has certificates of its own, and does not use the runtime's `fetch`. */
   readonly certificates?: () => object;
 }

@@ -3,7 +3,7 @@
 import { Client, connect, type ConnectOptions } from "../../client/client.ts";
 import type { LocalPort } from "../../client/keyspaces/connections.ts";
 import { DirectRequests } from "../../client/requests/direct.ts";
-import { netOfRuntime } from "../../client/sockets/runtime.ts";
+import { netOfRuntime, type Net } from "../../client/sockets/runtime.ts";
 import { tokenOption } from "../../node/outbound/access-token.ts";
 import { clientCertificates } from "../../node/outbound/certificates.ts";
 import { HttpTransport, tlsOptionsOf, userAgent } from "../../node/outbound/http-transport.ts";
@@ -44,8 +44,10 @@ export function directClient(
 
 /** The sockets of the client library. They need half of the processor time of `node:http`. */
 export function librarySockets(): LocalPort {
-  const { connect } = must(netOfRuntime(), "a command has sockets");
-  const net = { connect, certificates: () => tlsOptionsOf(clientCertificates()) };
+  const net: Net = {
+    connect: must(netOfRuntime(), "a command has sockets").connect,
+    certificates: () => tlsOptionsOf(clientCertificates()),
+  };
   const sockets = new DirectRequests(net, null, new AbortController().signal);
   return {
     isRemote: true,
