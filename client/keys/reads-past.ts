@@ -6,6 +6,7 @@
  * - A list, a count or a query first asks for the conditions of its whole selection. They hold from before the read to the commit.
  * - A key that the function writes past `tx` is no part of the transaction, or each run would conflict with itself.
  * - No transaction spans shard keys, so a read with another shard key is outside it, like a read of another keyspace.
+ * - If a range is outside for one of these reasons, `tx` may not write into it. Such a function checks the range before it adds a key.
  *
  * A step has no such conditions, because a repeat of a step may repeat a payment.
  */
@@ -15,7 +16,7 @@ import { KvError } from "../values/error.ts";
 import { isSelected, type Selection } from "../values/selection.ts";
 import { shardKeyOf, shardKeyOfSelection } from "../wire/shard-key.ts";
 import type { KeyWrite } from "./own-writes.ts";
-import type { Condition } from "./transaction.ts";
+import type { AnyOperation, Condition } from "./transaction.ts";
 
 /** The conditions of a list, a count or a query, and the number of keys that they cover. */
 export interface RangeProof {
@@ -27,6 +28,16 @@ export interface RangeProof {
 export interface Room {
   readonly conditions: number;
   readonly keys: number;
+}
+
+type ReadCondition =
+  | { readonly key: string; readonly revision: number }
+  | { readonly prefix: string; readonly unchanged: { readonly count: number } };
+
+interface Commit {
+  /** A name with the shard key of the transaction, if it has one. */
+  readonly name: string | undefined;
+  readonly writes: readonly AnyOperation[];
 }
 
 export class ReadsPast {
@@ -54,7 +65,22 @@ export class ReadsPast {
     } catch (error) {
       if (KvError.is(error, "too_large"))
         this.#ranges.push({ range, conditions: [], keys: Infinity });
-      else if (!KvError.is(error, "cross_shard")) throw error;
+      else if (KvError.is(error, "cross_shard"))
+        this.#ranges.push({ range, conditions: [], keys: 0 });
+      else throw error;
+    }
+  }
+
+  /** Takes the conditions for the reads of an inner transaction. */
+  adopt(conditions: readonly object[]): void {
+    for (const each of conditions as readonly ReadCondition[]) {
+      if ("key" in each) this.noteKey(each.key, each.revision);
+      else
+        this.#ranges.push({
+          range: { prefix: each.prefix },
+          conditions: [each],
+          keys: each.unchanged.count,
+        });
     }
   }
 
@@ -62,8 +88,8 @@ export class ReadsPast {
     this.#written.push(keys);
   }
 
-  /** `name` is a key of the transaction, if it has one. Null if the conditions exceed the room. */
-  conditions(name: string | undefined, room: Room): Condition[] | null {
+  /** Null if the conditions exceed the room. Throws if the commit writes into a range without a condition. */
+  conditions({ name, writes }: Commit, room: Room): Condition[] | null {
     const depth = this.#layout()?.depth;
     let own = name === undefined || depth === undefined ? undefined : shardKeyOf(name, depth);
     const isInside = (shardKey: string | null): boolean =>
@@ -75,8 +101,12 @@ export class ReadsPast {
     }
     let covered = 0;
     for (const { range, conditions, keys } of this.#ranges) {
-      if (depth !== undefined && !isInside(shardKeyOfSelection(range, depth))) continue;
-      if (this.#written.some((written) => overlap(written, range))) continue;
+      const isAcross = depth !== undefined && !isInside(shardKeyOfSelection(range, depth));
+      if (isAcross || this.#written.some((written) => overlap(written, range))) {
+        const key = writes.map(writtenKey).find((each) => each && isSelected(each, range));
+        if (key !== undefined) throw unprotected(key, isAcross);
+        continue;
+      }
       const size = all.size;
       for (const condition of conditions) all.set(`\0${JSON.stringify(condition)}`, condition);
       if (all.size > size || conditions.length === 0) covered += keys;
@@ -84,6 +114,20 @@ export class ReadsPast {
     if (all.size > room.conditions || covered > room.keys) return null;
     return [...all.values()] as Condition[];
   }
+}
+
+const writtenKey = (write: AnyOperation): string | undefined =>
+  write.op === "put" || write.op === "delete" ? write.key : undefined;
+
+export const outsideAdvice =
+  'give a read that is no part of the transaction the option `level: "linearizable"`';
+
+function unprotected(key: string, isAcross: boolean): KvError {
+  const [code, cause, remedy] = isAcross
+    ? (["cross_shard", "spans shard keys", "read one shard key"] as const)
+    : (["bad_request", "it has also written past `tx`", "write through `tx`"] as const);
+  const detail = `the transaction writes ${JSON.stringify(key)} after a read of a range that ${cause}, so it cannot notice a conflict; ${remedy}, or ${outsideAdvice}`;
+  return new KvError(code, detail, { key, outcome: "not_applied" });
 }
 
 /** Two ranges count as overlapping if their prefixes do. */

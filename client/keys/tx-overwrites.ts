@@ -105,6 +105,13 @@ export class TxOverwrites {
     reads.seenWrites.set(read, count);
   }
 
+  /** Call it for a read past `tx` of a key that the run has read or written through `tx`. */
+  noteSecondRead(key: string): void {
+    const read = { run: this.#run, outer: undefined, beganAt: ++this.#time, endedAt: this.#time };
+    this.noteRead(read, key, []);
+    (this.#reads.get(key) as ReadsOfKey).isShared = true;
+  }
+
   /** Checks the write at the position `at`. Throws `bad_request`. */
   check(writes: readonly AnyOperation[], at: number): void {
     const write = writes[at];

@@ -61,7 +61,9 @@ export class TxReads implements RunReads {
   stated: readonly Condition[] = [];
   /** Set if a read has found that an earlier one is out of date. */
   isStale = false;
-  readonly past: ReadsPast | null;
+  /** Null if only the overwritten keys among the reads past `tx` are conditions. */
+  past: ReadsPast | null;
+  onReadPast: ((key: string) => void) | null = null;
   readonly #txn: NewTransaction;
   readonly #call: CallOptions;
   /** The keys that the function has asked for. */
@@ -117,6 +119,7 @@ export class TxReads implements RunReads {
   }
 
   noteRead(key: string, revision: number): void {
+    this.onReadPast?.(key);
     if (this.#asked.has(key) || this.#listed.has(key)) return;
     const count = this.countOfReadsPast(key) + 1;
     this.#readPast.delete(key);

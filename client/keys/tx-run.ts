@@ -1,7 +1,8 @@
 /** One run of a transaction's function: its reads, its writes, and the first error of its `tx`. */
 
 import { badArgument, KvError } from "../values/error.ts";
-import type { OwnWrites } from "./own-writes.ts";
+import { callingRun, type OwnWrites } from "./own-writes.ts";
+import { outsideAdvice } from "./reads-past.ts";
 import { nameIn } from "./send-transaction.ts";
 import {
   checkSameClient,
@@ -10,7 +11,7 @@ import {
   type Condition,
   type Transaction,
 } from "./transaction.ts";
-import { changesUnder, TxOverwrites, type Read } from "./tx-overwrites.ts";
+import { changes, changesUnder, TxOverwrites, type Read } from "./tx-overwrites.ts";
 import {
   listedKeysMax,
   readsMax,
@@ -23,9 +24,6 @@ import { Tx } from "./tx.ts";
 /** The nodes have this limit. */
 const operationsMax = 128;
 const notApplied = { outcome: "not_applied" } as const;
-
-export const outsideAdvice =
-  'give a read that is no part of the transaction the option `level: "linearizable"`';
 
 type Builder = Transaction<[], [], false>;
 
@@ -51,6 +49,7 @@ export class TxRun {
   checkWriter: (() => void) | null = null;
   readonly #ownWrites: OwnWrites;
   readonly #txn: NewTransaction;
+  readonly #call: ReadTerms["call"];
   /** The writes of the function, and its own conditions. */
   readonly #own: Builder;
   #failure: { readonly error: unknown } | null = null;
@@ -68,6 +67,11 @@ export class TxRun {
     this.#txn = terms.txn;
     this.#own = terms.txn();
     this.#isAfterExcess = last !== undefined && last.#past === null;
+    this.#call = terms.call;
+    this.reads.onReadPast = (key) => {
+      if (this.overwrites.hasRead(key) || this.writes.some((each) => changes(each, key)))
+        this.overwrites.noteSecondRead(key);
+    };
   }
 
   /** Resolves to null if the function has to run again. If it returns its `tx`, as `(tx) => tx.do(…)` does, it has no result. */
@@ -88,7 +92,9 @@ export class TxRun {
       if (!this.#coverReadsPast()) return null;
       return { result: result === tx ? undefined : result };
     } catch (error) {
+      this.#hasEnded = true;
       if (this.reads.isStale) return null;
+      if (!KvError.is(error, "bad_request") && (await this.#hasSeenTwoStates())) return null;
       throw error;
     } finally {
       this.#hasEnded = true;
@@ -103,17 +109,40 @@ export class TxRun {
     throw new KvError("too_large", detail, notApplied);
   }
 
-  /** False if the function has to run again. It may have filled a cache, so only a second excess throws `too_large`. */
-  #coverReadsPast(): boolean {
+  #conditionsPast(writes: readonly AnyOperation[]): Condition[] | null {
     const { past, conditions: read, keysLeft } = this.reads;
-    if (past === null || past.isEmpty) return true;
+    if (past === null || past.isEmpty) return [];
     const { conditions, operations } = this.#own[partsOfCommit];
     const first = read[0] ?? conditions[0] ?? operations[0];
     const room = { conditions: readsMax - read.length - conditions.length, keys: keysLeft };
-    this.#past = past.conditions(first && nameIn(first), room);
+    return past.conditions({ name: first && nameIn(first), writes }, room);
+  }
+
+  /** No request has confirmed the reads past `tx`, so a function may have thrown because they do not fit together. */
+  async #hasSeenTwoStates(): Promise<boolean> {
+    const past = this.#conditionsPast([]) ?? [];
+    const all = [...this.reads.conditions, ...past];
+    if (past.length === 0 || all.length === 1) return false;
+    const confirming = this.#txn()
+      .when(...all)
+      .commit(this.#call);
+    return confirming.then(
+      ({ succeeded }) => !succeeded,
+      () => false,
+    );
+  }
+
+  /** False if the function has to run again. It may have filled a cache, so only a second excess throws `too_large`. */
+  #coverReadsPast(): boolean {
+    this.#past = this.#conditionsPast(this.writes);
     if (this.#past !== null || !this.#isAfterExcess) return this.#past !== null;
     const detail = `a transaction has at most ${readsMax} reads and ${listedKeysMax} listed keys. Reads through the client count too, with all keys of their range; read through \`tx\`, or before the transaction, or ${outsideAdvice}`;
     throw new KvError("too_large", detail, notApplied);
+  }
+
+  /** A transaction within another one reads for that function too. Call it after the commit. */
+  passReadsOutwards(): void {
+    callingRun(this.#own[partsOfCommit].client)?.past?.adopt(this.#conditionsOfReads);
   }
 
   get hasReadsPast(): boolean {

@@ -243,8 +243,10 @@ export class Tx {
       const parts = this.#storeOf(store);
       const { ttl, expiresAt, lease, contentType } = checkOptions("tx.put", options);
       const whole = parts.keyOf(key);
-      const old = this.#run.reads.seen(whole);
-      const wasRead = old !== undefined || this.#run.overwrites.hasRead(whole);
+      const { reads, overwrites } = this.#run;
+      const old = reads.seen(whole);
+      const wasRead =
+        old !== undefined || overwrites.hasRead(whole) || reads.countOfReadsPast(whole) > 0;
       const isNew = this.#run.writes.some((each) => isDeletion(each) && changes(each, whole));
       const given = Object.entries({ ttl, expiresAt, lease, contentType });
       const keeps = wasRead && ttl === undefined && (expiresAt ?? lease ?? null) === null;

@@ -135,6 +135,17 @@ story(
   },
 );
 
+story("a hook may count more rows than a transaction covers", async (db, kv) => {
+  const users = kv.typed(json(), "auth/user/");
+  await Promise.all(Array.from({ length: 1_001 }, (_, id) => users.put(`${id}`, { id })));
+  const counts = await db.transaction(async (tx) => {
+    const before = [await tx.count({ model: "user" }), await users.count()];
+    await addUser(tx as DBAdapter, "a");
+    return before;
+  });
+  assert.equal(counts, [1_001, 1_001]);
+});
+
 test("with shards, the first call needs a prefix with a shard key, or no transactions", () =>
   simulate({ nodes: 1, seeds: 1, keyspace: { shards: 2 } }, async ({ kv }) => {
     const signUp = (given: DatabaseOptions) =>

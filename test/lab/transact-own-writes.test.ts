@@ -154,7 +154,7 @@ for (const [name, way] of Object.entries(ways)) {
     const reads = [
       () => n.get("a"),
       async () => (await n.getMany(["a"]))[0],
-      async () => (await n.list().toArray())[0],
+      async () => (await n.list(name === "step" ? {} : { end: "b" }).toArray())[0],
     ];
     for (const read of reads) {
       let runs = 0;

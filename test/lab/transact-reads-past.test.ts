@@ -20,11 +20,13 @@ const names = ["a", "b", "c", "d"];
 const found = (entries: unknown[]): number => entries.filter(Boolean).length;
 
 /** Each counts the sold seats. */
-const reads: Record<string, (seats: Seats) => Promise<number>> = {
+const reads: Record<string, (seats: Seats, kv: Client) => Promise<number>> = {
   get: async (seats) => found(await Promise.all(names.map((name) => seats.get(name)))),
   getMany: async (seats) => found(await seats.getMany(names)),
   list: async (seats) => (await seats.list({ limit: 3 }).toArray()).length,
   count: (seats) => seats.count(),
+  "newest two": async (seats) => (await seats.list({ limit: 2, reverse: true }).toArray()).length,
+  "inner transaction": (seats, kv) => kv.transact((tx) => tx.count(seats)),
   findMany: async (seats) => (await seats.findMany({ where: { show: "x" } })).items.length,
   "count of a query": (seats) => seats.count({ where: { show: op.in(["x"]) } }),
   "list of an index": async (seats) =>
@@ -44,7 +46,7 @@ story("racing bookings sell two seats, whichever read counts them", async ({ kv 
   for (const [kind, sold] of Object.entries(reads)) {
     const book = (name: string) =>
       kv.transact(async (tx) => {
-        if ((await sold(seats)) < 2) tx.put(seats, name, { show: "x", isPaid: false });
+        if ((await sold(seats, kv)) < 2) tx.put(seats, name, { show: "x", isPaid: false });
       });
     await Promise.all(names.map(book));
     assert.is((await seats.deleteRange({ all: true })).deleted, 2, kind);
@@ -78,6 +80,48 @@ story("a function that only reads returns a state that has existed", async ({ kv
   assert.is(sum, 10);
 });
 
+story("an error that stems from two states does not reach the caller", async ({ kv }) => {
+  const n = numbersOf(kv);
+  await Promise.all([n.put("a", 10), n.put("b", 0)]);
+  let runs = 0;
+  const failing = kv.transact(async () => {
+    const a = await n.get("a");
+    if (++runs === 1) await elsewhere(() => Promise.all([n.put("a", 0), n.put("b", 10)]));
+    throw new Error(`sum ${(a?.value ?? NaN) + ((await n.get("b"))?.value ?? NaN)}`);
+  });
+  assert.is(await failing.catch((error: Error) => error.message), "sum 10");
+});
+
+story("a put keeps the deadline of such a read, and undoes no earlier put", async ({ kv }) => {
+  const n = numbersOf(kv);
+  await n.put("a", 1, { ttl: "1h" });
+  await kv.transact(async (tx) => tx.put(n, "a", ((await n.get("a"))?.value ?? NaN) + 1));
+  assert.ok((await n.get("a"))?.ttlMs);
+  for (const readsFirst of [true, false]) {
+    const undoing = kv.transact(async (tx) => {
+      tx.put(n, "a", readsFirst ? ((await tx.get(n, "a")) ?? NaN) + 10 : 10);
+      tx.put(n, "a", ((await n.get("a"))?.value ?? NaN) + 1);
+    });
+    assert.match((await rejection(undoing)).message, /would undo an earlier `put`/);
+  }
+  await kv.transact(async (tx) => {
+    tx.put(n, "a", ((await tx.get(n, "a")) ?? NaN) + 1);
+    await n.get("a");
+    tx.put(n, "a", ((await tx.get(n, "a")) ?? NaN) + 1);
+  });
+  assert.is((await n.get("a"))?.value, 4);
+});
+
+story("a transaction adds no key to a range whose read has no condition", async ({ kv }) => {
+  const n = numbersOf(kv);
+  const booking = kv.transact(async (tx) => {
+    if ((await n.count()) === 0) tx.put(n, "seat", 1);
+    await n.put("note", 1);
+  });
+  assert.match((await rejection(booking)).message, /also written past `tx`/);
+  assert.is(await n.get("seat"), undefined);
+});
+
 story("the advice for a key that always changes works", async ({ kv }) => {
   const n = numbersOf(kv);
   const copy = (options: { level?: "linearizable" }) =>
@@ -108,6 +152,10 @@ story("too many reads are rejected, unless they only fill a cache", async ({ kv 
     await write(() => (cache ??= read()));
   }
   assert.is((await kv.get("done"))?.text(), String(large.length));
+  for (const reverse of [true, false])
+    await kv.transact(async (tx) => {
+      tx.put(n, "listed", (await n.list({ limit: 1, reverse }).toArray()).length);
+    });
   await kv.transact(async (tx) => tx.put(n, "count", await n.count({ level: "linearizable" })));
 });
 
@@ -146,12 +194,15 @@ test("with shards, only the reads with the transaction's shard key are condition
     const n = kv.typed(json<number>());
     let runs = 0;
     await kv.transact(async (tx) => {
-      await Promise.all([n.get("{rates}/eur"), n.count(), n.findMany({}), n.get("{ada}/limit")]);
+      await Promise.all([n.get("{rates}/eur"), n.get("{ada}/limit"), n.count({ prefix: "log/" })]);
+      await kv.typed(json(), "log/").findMany({});
       await n.count({ prefix: "{rates}/" });
       await elsewhere(() => n.incr("{rates}/eur"));
       if (++runs === 1) await elsewhere(() => n.incr("{ada}/limit"));
       tx.put(n, "{ada}/spent", 1);
     });
     assert.is(runs, 2);
+    const across = kv.transact(async (tx) => tx.put(n, "{bob}/spent", await n.count()));
+    assert.is((await rejection(across)).code, "cross_shard");
   }));
 test.run();

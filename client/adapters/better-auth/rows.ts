@@ -2,6 +2,8 @@
 
 import { json } from "../../client.ts";
 import type { Client, OrderBy, Tx, TypedStore, Where } from "../../client.ts";
+import { changesUnder } from "../../keys/tx-overwrites.ts";
+import { runOfTx, storeOfTx } from "../../keys/tx.ts";
 import { badArgument, KvError } from "../../values/error.ts";
 import { queryLimits } from "../../wire/query.ts";
 import { idIn, whereOf } from "./filter.ts";
@@ -108,7 +110,14 @@ export class Rows {
 
   async count(selection: Selection): Promise<number> {
     const [store, query] = [this.#storeOf(selection.model), this.#whereOf(selection)];
-    return this.#tx?.count(store, query) ?? store.count({ ...query, scanMax });
+    const [tx, prefix] = [this.#tx, store[storeOfTx]().keyOf("")];
+    if (tx?.[runOfTx].writes.some((each) => changesUnder(each, prefix)))
+      return tx.count(store, query);
+    const count = await store.count({ ...query, scanMax });
+    // A hook may count all users, which no transaction can cover.
+    return tx === undefined || count > queryLimits.scannedInTransaction
+      ? count
+      : tx.count(store, query);
   }
 
   /**
