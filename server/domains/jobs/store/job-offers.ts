@@ -147,6 +147,8 @@ export class JobOffers {
     const jobs = await offer.taken;
     if (this.#open.get(name) !== offer) return;
     offer.timer = this.#node.replica.part(clockOf).after(acceptMs, () => {
+      // After a pause of the node, the timer and the acceptance may both have been waiting.
+      if (this.#open.get(name) !== offer) return;
       this.#open.delete(name);
       for (const job of jobs ?? []) void this.#giveBack(queue, job, returnTriesMax);
     });
