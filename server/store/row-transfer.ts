@@ -58,7 +58,7 @@ interface Found {
 }
 
 export interface ExportedRange {
-  readonly store: Pick<CommandStore, "send">;
+  readonly store: Pick<CommandStore, "send" | "shards">;
   readonly prefix: string;
   readonly hasShards: boolean;
 }

@@ -8,9 +8,12 @@ import { partlyApplied, type Failure, type Result } from "./failure.ts";
  * failure. So a keyspace without shards costs no further request. `parts` has the results. `only` selects one shard.
  * `isWrite` is needed if a write can fail without an outcome.
  */
-export async function shardByShard<Part extends { readonly ok: true }>(
-  store: CommandStore,
-  ask: (store: CommandStore) => Promise<Part | Failure>,
+export async function shardByShard<
+  Whole extends Pick<CommandStore, "shards">,
+  Part extends { readonly ok: true },
+>(
+  store: Whole,
+  ask: (store: Whole | CommandStore) => Promise<Part | Failure>,
   {
     only,
     isWrite = false,

@@ -67,7 +67,7 @@ manualTest(
     const used = new Set<string>();
     fragmentsOf(manual, used);
     // These need Go or generated clients, and `test/e2e/languages` runs them.
-    const { text } = pageAt("docs/use/languages.md");
+    const text = pageAt("docs/use/languages.md").text + pageAt("examples/greeting.go").text;
     const others = ["ts", "console", "sh", "text", "json", "yaml", "haproxy", "nginx"];
     const left = examplesIn(manual).filter(
       ({ name, language, code }) =>

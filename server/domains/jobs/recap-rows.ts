@@ -1,5 +1,6 @@
 /** The kinds of rows that store the recaps of ended jobs (`state/recap-sheets.ts`). */
 
+import { shardByShard } from "../../store/shard-by-shard.ts";
 import { sendOperation } from "../../api/operations/sending.ts";
 import type { Row } from "../../state/commands/row.ts";
 import type { LeftOut, PlacesOf, RowKind, Split } from "../../store/row-transfer.ts";
@@ -22,10 +23,9 @@ import { withChildQueuesRenamed } from "./state/step-pages.ts";
 
 const leftOut: LeftOut = {
   name: "any records of ended jobs",
-  async isIn({ store, prefix, hasShards }) {
-    if (hasShards) return { ok: true, found: true };
-    const sent = await sendOperation(store, findRecords, { prefix });
-    return sent.ok ? { ok: true, found: sent.answer.found } : sent;
+  async isIn({ store, prefix }) {
+    const sent = await shardByShard(store, (each) => sendOperation(each, findRecords, { prefix }));
+    return sent.ok ? { ok: true, found: sent.parts.some(({ answer }) => answer.found) } : sent;
   },
 };
 
