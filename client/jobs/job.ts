@@ -207,7 +207,7 @@ export class Job<T = Uint8Array, R = unknown> {
         const detail = "the function of `commit` returns the result; leave out `result`";
         throw badArgument(detail, "result", { outcome: "not_applied" });
       }
-      const call = { signal: checkOptions("transact", options).signal };
+      const call = { signal: checkOptions("job.commit with a function", options).signal };
       return transact(transaction, {
         ...{ txn: port.txn, call, layout: port.layout, closing: port.closing },
         checkWriter: checkWriterOfTransaction,

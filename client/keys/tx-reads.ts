@@ -62,7 +62,7 @@ export class TxReads implements RunReads {
   /** Set if a read has found that an earlier one is out of date. */
   isStale = false;
   /** Null if only the overwritten keys among the reads past `tx` are conditions. */
-  past: ReadsPast | null;
+  readonly past: ReadsPast | null;
   onReadPast: ((key: string) => void) | null = null;
   readonly #txn: NewTransaction;
   readonly #call: CallOptions;

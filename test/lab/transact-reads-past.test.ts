@@ -156,6 +156,7 @@ story("too many reads are rejected, unless they only fill a cache", async ({ kv 
     await kv.transact(async (tx) => {
       tx.put(n, "listed", (await n.list({ limit: 1, reverse }).toArray()).length);
     });
+  await kv.transact(async (tx) => tx.put(n, "count", await n.count()), { onlyTx: true });
   await kv.transact(async (tx) => tx.put(n, "count", await n.count({ level: "linearizable" })));
 });
 

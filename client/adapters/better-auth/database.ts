@@ -10,7 +10,6 @@
  */
 
 import type { Client, OrderBy, Tx } from "../../client.ts";
-import { runOfTx } from "../../keys/tx.ts";
 import { checkOptions } from "../../requests/option-checks.ts";
 import { wellFormed } from "../../requests/request-parts.ts";
 import { badArgument, KvError } from "../../values/error.ts";
@@ -98,11 +97,8 @@ export function database(kv: Client, options: DatabaseOptions = {}): Database {
           return run({ ...joined, transaction: (nested: typeof run) => nested(joined) });
         };
         try {
-          return await kv.transact((tx) => {
-            // A hook has no `tx`, so its reads stay outside, as with another connection to a SQL database.
-            tx[runOfTx].reads.past = null;
-            return runIn(within(tx));
-          });
+          // A hook has no `tx`, so its reads stay outside, as with another connection to a SQL database.
+          return await kv.transact((tx) => runIn(within(tx)), { onlyTx: true });
         } catch (error) {
           // A user with many sessions must be able to leave. If such a deletion fails halfway, a repeat finds the rest.
           const isTooLarge = KvError.is(error, "too_large") && error.outcome !== "unknown";

@@ -2,8 +2,6 @@
 
 import { json } from "../../client.ts";
 import type { Client, OrderBy, Tx, TypedStore, Where } from "../../client.ts";
-import { changesUnder } from "../../keys/tx-overwrites.ts";
-import { runOfTx, storeOfTx } from "../../keys/tx.ts";
 import { badArgument, KvError } from "../../values/error.ts";
 import { queryLimits } from "../../wire/query.ts";
 import { idIn, whereOf } from "./filter.ts";
@@ -37,6 +35,8 @@ const equal = (field: string, value: unknown): Clause => ({
 export class Rows {
   readonly #kv: Client;
   readonly #prefix: string;
+  /** The tables that these calls may have written. */
+  readonly #changed = new Set<string>();
   readonly #tables: ReadonlyMap<string, Table>;
   /** If it is set, all calls are part of this transaction. */
   readonly #tx: Tx | undefined;
@@ -76,6 +76,7 @@ export class Rows {
       });
     } else {
       if ((await tx.get(store, id)) !== undefined) throw exists();
+      this.#changed.add(model);
       tx.put(store, id, row);
     }
     return row;
@@ -110,9 +111,8 @@ export class Rows {
 
   async count(selection: Selection): Promise<number> {
     const [store, query] = [this.#storeOf(selection.model), this.#whereOf(selection)];
-    const [tx, prefix] = [this.#tx, store[storeOfTx]().keyOf("")];
-    if (tx?.[runOfTx].writes.some((each) => changesUnder(each, prefix)))
-      return tx.count(store, query);
+    const tx = this.#tx;
+    if (tx !== undefined && this.#changed.has(selection.model)) return tx.count(store, query);
     const count = await store.count({ ...query, scanMax });
     // A hook may count all users, which no transaction can cover.
     return tx === undefined || count > queryLimits.scannedInTransaction
@@ -131,6 +131,7 @@ export class Rows {
       return found === undefined ? null : write(tx, store, found.value, change);
     };
     if (where.length === 0) return null;
+    this.#changed.add(model);
     if (this.#tx !== undefined) return changeIn(this.#tx, where);
     if (idIn(where) !== undefined) return this.#kv.transact((tx) => changeIn(tx, where));
     for (;;) {
@@ -150,6 +151,7 @@ export class Rows {
       return (await store.updateMany(where ? { where } : { all: true }, change)).count;
     }
     const rows = await this.find(selection);
+    this.#changed.add(selection.model);
     for (const row of rows) write(tx, store, row, change);
     return rows.length;
   }
