@@ -6,7 +6,7 @@
  *   2. A take *defers* a job while the queue has an older job of its id. The job is suspended without a deadline, and keeps its
  *      priority. It is due again in the entry after which it is the oldest one.
  *   3. With a `groupMax` of 1, a deferred job keeps its place, like any suspended job. If the older job waits behind it in the
- *      group, that job runs in this place.
+ *      group, that job runs in this place. If 2.0.0 has retried the older job into another group, the deferred job leaves its place.
  *   4. A job is *outdated* once a newer job of its id has begun, and never runs again. A failed job gets a mark, so that it stays
  *      for operators until a retry deletes it. A job in the queue is deleted: only 2.0.0 and imports leave one there.
  *      A failed job with `idUntil: "ended"` gets the mark too. It only tells a read of the id that the job is not the newest one.
@@ -204,7 +204,8 @@ export class DebouncedJobs implements DebounceUpkeep {
     if (hasIdUntil(job)) {
       const changed = this.#changedId(job);
       for (const each of [before, after]) if (each !== null) noteIfBegun(changed, each);
-      if (before === null) this.#added.add(job.id);
+      // A job that fails gets a new record too.
+      if (before === null && job.state.failure === undefined) this.#added.add(job.id);
       changed.hasEnded ||= after === null && hasBegun(job.state);
     } else if (after === null) this.#left.push(job);
     else if (isDeferred(job) && !hasBegun(job.state)) this.#changedId(job);
@@ -260,6 +261,10 @@ export class DebouncedJobs implements DebounceUpkeep {
       if (isDeferred(job) || waitsBehindDeferred(job, all)) {
         if (!rejoin(jobs, job, moment.revision)) jobs.change(job, dueJob(job, moment));
       }
+      for (const each of all.filter((newer) => mayWaitInCircle(newer, job))) {
+        const wallMs = each.state.suspension?.sinceMs ?? 0;
+        jobs.change(each, deferredJob(each, { wallMs, revision: moment.revision }, true));
+      }
       const isNameless = all.length > 1 && all.some(({ state }) => state.id === undefined);
       const plain = isNameless ? plainJobOf(jobs, job.queue, changed.job.state.id ?? "") : null;
       if (plain !== null) addFields(jobs, plain, { id: plain.id }, moment.revision);
@@ -287,6 +292,14 @@ function addFields(jobs: Jobs, job: Job, fields: Partial<JobState>, revision: In
   const state = { ...fieldsOf(decodeJson(job.stateBytes)), ...job.state, ...fields };
   jobs.change(job, jobAt(job, { ...job, state }, revision));
 }
+
+/** A retry makes a new record. Since `release-3`, `mayRunBefore` prevents such a retry. */
+const mayWaitInCircle = (newer: Job, older: Job): boolean =>
+  isDeferred(newer) &&
+  !isApart(newer) &&
+  isInJobGroupLane(older.lane) &&
+  older.createRevision > newer.createRevision &&
+  !mayRunBefore(older, newer);
 
 const waitsBehindDeferred = (job: Job, all: readonly Job[]): boolean =>
   isInJobGroupLane(job.lane) && isPlaceKept(job, all);

@@ -20,6 +20,8 @@ import { DebounceOrder, rareCases, RecordRules, recordsIn } from "./record-rules
 import { seeds } from "./seeds.ts";
 
 const [seedCount, stepCount] = [60, 150];
+/** In the first run, 2.0.0 leaves two ids that have swapped their groups. In the second, one entry fails a job and takes a newer one. */
+const rareSeeds = [3_078_571, 3_079_072];
 
 class DebounceRun {
   readonly #stored = new Map<string, Row>();
@@ -76,7 +78,7 @@ class DebounceRun {
 
 test("debounced jobs run in the order of their values, and all of them end", () => {
   const rules = new RecordRules(rareCases);
-  for (const seed of seeds(seedCount)) {
+  for (const seed of Iterator.concat(rareSeeds, seeds(seedCount))) {
     try {
       new DebounceRun(seed % 2 === 0 ? rules : null).run(new SeededRandom(seed));
     } catch (cause) {
