@@ -55,7 +55,10 @@ export class Side {
 
   /** The cells share the time. A runtime compiles code after a number of calls, so the first half has several calls in flight. */
   async warmUp(cells: readonly Cell[], seconds: number): Promise<void> {
-    const busy = cells.map(({ name, inFlight }) => ({ name, inFlight: Math.max(4, inFlight) }));
+    const busy = cells.map(({ name, inFlight }) => ({
+      name,
+      inFlight: name === "idle" ? 1 : Math.max(4, inFlight),
+    }));
     for (const cell of seconds > 0 ? [...busy, ...cells] : []) {
       await this.open(cell, seconds / 2 / cells.length);
       await this.stop();
