@@ -181,7 +181,7 @@ scenario(
     // After its first requests, a shell changes to the sockets of the library.
     const input = `${"incr n\n".repeat(12)}del n\n`;
     for (const form of tlsForms) {
-      const [program = "", ...words] = commandLineOf(form);
+      const [program, ...words] = commandLineOf(form);
       words.push("shell", "--endpoints", endpoints[0] ?? "", "--ca-file", ca, ...shown);
       const shell = spawnSync(program, words, { input, encoding: "utf8", timeout: commandMs });
       assert.is(shell.status, 0, shell.stderr);
