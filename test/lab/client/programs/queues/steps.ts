@@ -30,6 +30,8 @@ class Orders {
   readonly #children = new Set<string>();
   /** The orders that have run the code without the patch. */
   readonly #unpatched = new Set<string>();
+  /** During a hold, a signal that does not fit fails each attempt, as in 2.0.0. A failed job keeps its pages. */
+  readonly #failedInHold = new Set<string>();
   #isAdding = true;
   #count = 0;
 
@@ -45,6 +47,9 @@ class Orders {
       if (after === null) this.#present.delete(id);
       else this.#present.set(id, Buffer.from(after.value).toString());
     });
+    scene.onCommit(`${orders}/failed/job/`, ({ key }) => {
+      if (scene.isHeld) this.#failedInHold.add(key.replace("/failed/", "/"));
+    });
     scene.onCommit(`${parts}/job/`, ({ after }) => {
       const text = after && Buffer.from(after.value).toString();
       claim(text === null || !this.#children.has(text), () => `the child ${text} is added twice`);
@@ -59,7 +64,10 @@ class Orders {
     };
     const adding = Promise.all(["a", "b", "c"].map((id) => this.#keepAdding(scene.connect(), id)));
     await Promise.all([adding.then(() => (this.#isAdding = false)), this.#work(false), frail()]);
-    const isOwnPage = (key: string): boolean => key.startsWith("step-") && pageOfKey(key) !== null;
+    const isOwnPage = (key: string): boolean =>
+      key.startsWith("step-") &&
+      pageOfKey(key) !== null &&
+      !this.#failedInHold.has(key.slice(0, key.lastIndexOf(".")));
     const left = scene.jobHistory.rowsAt(scene.revision, isOwnPage);
     claim(left.length === 0, () => `${left[0]?.key} has outlived its job`);
   }
