@@ -228,6 +228,7 @@ const newestRejections: readonly (readonly TransactionOperation[])[] = [
   ],
   [reusing(1), putOf(pageKey("q", reusedId(1), 0), waitLine), signalOf(2)],
   [reusing(1), reusing(2, '{"attempt":0}')],
+  [{ op: "put", key: "missing", ...plain, keepsDeadline: true }],
 ];
 
 const onQueue = { op: "deleteRange", range: prefixRange("p/"), limit: null } as const;
