@@ -31,6 +31,7 @@ import { listRange } from "../../server/domains/keys/range.ts";
 import { index } from "../../server/raft/entry.ts";
 import type { Row } from "../../server/state/commands/row.ts";
 import { rowDeadline, rowOfJson, type JsonRow } from "../../server/store/format/json-row.ts";
+import { continuedListing } from "../../client/wire/continued-listing.ts";
 import { rowHeader, rowMetadataIn } from "../../server/store/format/row-header.ts";
 import { queryOf, unsendableKey, pathOfJobs } from "../../server/store/format/key-path.ts";
 import type {
@@ -200,7 +201,12 @@ export class RemoteStore implements CommandStore {
       cursor: options.after ?? undefined,
     };
     return answered(async () => {
-      const reply = await this.#request(sentRequestOf(listRange, values), options);
+      const request = sentRequestOf(listRange, values);
+      const headers = {
+        ...request.headers,
+        ...(options.hidesPastDates && { accept: continuedListing }),
+      };
+      const reply = await this.#request({ ...request, headers }, options);
       const { rows, prefixes = [], cursor, revisions, ...one } = jsonOf(reply) as Partial<Listing>;
       const revision = revisions === undefined ? one.revision : index(0);
       if (!Array.isArray(rows) || revision === undefined) throw notOfNode();

@@ -1,5 +1,6 @@
 /** The options of requests to a store: which keys, how recent a read is, and the conditions of a write. */
 
+import type { Row } from "../state/commands/row.ts";
 import type { QueryResult } from "../state/commands/command.ts";
 import { compareKeys, firstKey, prefixRange, type KeyRange } from "../state/commands/key-range.ts";
 import type { TransactionOperation } from "../state/commands/transaction.ts";
@@ -47,8 +48,8 @@ export type ReadLevel = "linearizable" | "lease" | "local";
 
 export interface ReadOptions extends Abortable {
   readonly level?: ReadLevel;
-  /** Set for a local list or count that continues a read of another level. Default: it hides keys past their date. */
-  readonly showsPastDates?: boolean;
+  /** Whether a list or a count omits the keys that are past their date. A page may then be empty. Default: only a local read does. */
+  readonly hidesPastDates?: boolean;
   /** The read waits until the data includes this revision. */
   readonly minRevision?: number;
   /** For local reads: the maximum time since the node last knew that its data was current. */
@@ -103,6 +104,13 @@ export interface ListRowsOptions extends ReadOptions, RowSelection {
    * shards can be merged only if they end `outside-groups`. Default: the page is empty only at the end of the listing.
    */
   readonly earlyEnd?: "anywhere" | "outside-groups";
+}
+
+export interface PageOfRows {
+  readonly ok: true;
+  readonly rows: readonly Row[];
+  /** If the rows are not in the order of their keys: the place of each row. */
+  readonly places?: readonly string[];
 }
 
 export interface CountOptions extends ReadOptions, RowSelection {

@@ -16,7 +16,7 @@ import type {
 import type { TransactionCommand } from "../../state/commands/transaction.ts";
 import type { Feature } from "../../state/features/known-features.ts";
 import type { Failure, Result } from "../../store/failure.ts";
-import type { OnceOptions, QueryAnswer, ReadOptions } from "../../store/options.ts";
+import type { OnceOptions, PageOfRows, QueryAnswer, ReadOptions } from "../../store/options.ts";
 import type { Store } from "../../store/store.ts";
 import type { WatchAnswer } from "../../store/watching.ts";
 import type { Index } from "../../raft/entry.ts";
@@ -76,6 +76,11 @@ export interface ReplicaAccess extends Pick<Store, "list" | "count"> {
     queries: readonly Query[],
     read: (look: (query: Query) => Result<{ readonly answer: QueryResult }>) => T,
   ) => Promise<T | Failure>;
+  /** With `hidesPastDates`, deletes the keys of a page that are past their date, and omits them. `list` does this itself. */
+  readonly withLiveRows: <Page extends PageOfRows>(
+    page: Page,
+    options: ReadOptions,
+  ) => Promise<Page | Failure>;
   /** Reports each later change of a key to `follower`, while its entry is applied. */
   readonly follow: (follower: KeyFollower) => Result<Following>;
   /** Reports changes of these keys, even hidden ones. */

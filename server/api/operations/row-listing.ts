@@ -1,6 +1,7 @@
 /** The parameters and the responses of a listing of rows: a page, a stream of lines, or a count. Keys and indexes share them. */
 
 import * as v from "valibot";
+import { continuedListing } from "../../../client/wire/continued-listing.ts";
 import { accepts, readHeaders, revisionHeaderOf } from "../headers.ts";
 import { guardedHeaders, type HttpAnswer, type RequestHead } from "../http/answer.ts";
 import { BodyPieces, jsonBody, jsonPage, type BodyPage } from "../http/pieces.ts";
@@ -154,7 +155,10 @@ export async function rowsAnswer(
   const { limit, keys = false, reverse = false, delimiter, selection, cursor } = values;
   const signal = requester.disconnectSignal();
   const shown = values.jobs === false && { onlyKeys: true };
-  const read = { ...selection, ...readOptionsIn(values), ...shown, signal };
+  const recency = readOptionsIn(values);
+  const isPresent = recency.revision === undefined || accepts(head, continuedListing);
+  const hiding = isPresent && { hidesPastDates: true };
+  const read = { ...selection, ...recency, ...shown, ...hiding, signal };
   if (values.count === true) return countAnswer(store, read, values);
   if (values.partial !== undefined)
     return badRequest("`partial` has no effect without `count`; remove it", "partial");

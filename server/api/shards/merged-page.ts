@@ -14,6 +14,8 @@ import { compareKeys } from "../../state/commands/key-range.ts";
 import type { Failure, Result } from "../../store/failure.ts";
 import type { ResponseParts } from "../../budget/response-budget.ts";
 import type { HttpAnswer } from "../http/answer.ts";
+import { continuedListing } from "../../../client/wire/continued-listing.ts";
+import { accepts } from "../headers.ts";
 import { lastOfCursor, listedPartOf, pageBytesHeader } from "../operations/listing-fields.ts";
 import type { Arrived } from "../operations/operation.ts";
 import { readOptionsIn, recentAnswer, type RecencyValues } from "../operations/read-fields.ts";
@@ -109,6 +111,7 @@ class PageMaker<Json extends ShardPage, Item> {
     const limit = Math.min(whole, Math.ceil(share * whole) + 4);
     const headers = {
       [pageBytesHeader]: String(Math.ceil(share * this.#shards.limits.listBytesMax)),
+      ...(accepts(this.#call.head, continuedListing) && { accept: continuedListing }),
     };
     const own = read?.(shard, this.#last) ?? {};
     const query = { ...own.query, ...cursorIf(after), limit };

@@ -93,8 +93,10 @@ export async function namesBelow(
   { base, requester }: Pick<Arrived, "requester"> & { readonly base: string },
 ): Promise<HttpAnswer | Failure> {
   const options = { ...readOptionsIn(values), signal: requester.disconnectSignal() };
+  const hiding = options.revision === undefined && { hidesPastDates: true };
+  const shape = { limit: pageKeysMax, keysOnly: true, ...hiding };
   const pageAfter = (after: string | null) =>
-    store.list({ ...options, prefix: values.folder, after, limit: pageKeysMax, keysOnly: true });
+    store.list({ ...options, ...shape, prefix: values.folder, after });
   const first = await pageAfter(null);
   if (!first.ok) return first;
   let opening = "[";

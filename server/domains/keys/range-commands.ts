@@ -95,6 +95,7 @@ export const listCommand = keyCommand({
     ...definedIn({ prefix, start, end, limit, after, reverse, keysOnly, delimiter, oneInstant }),
     ...askedRecency(recency),
     instantOfEachShard: latest !== true,
+    ...(recency.revision === undefined && { hidesPastDates: true }),
   }),
 });
 

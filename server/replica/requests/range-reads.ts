@@ -117,16 +117,21 @@ export class RangeReads {
       options,
       (local) =>
         this.#list(
-          { ...query, ...this.#hiding(options) },
+          { ...query, ...this.#hiding(options, groups !== null) },
           { ...local, ...(signal && { signal }), ...(earlyEnd && { earlyEnd }) },
         ),
       firstQueryOf(query.range, options),
     );
   }
 
-  /** Each slice is a local read, so the level of the caller decides. */
-  #hiding({ level, showsPastDates }: ReadOptions): Pick<ListQuery, "wallMs"> {
-    const isHidden = level === "local" && showsPastDates !== true;
+  /**
+   * Each slice is a local read, so the level of the caller decides. On other levels, `live-rows.ts` checks the rows of a page.
+   * It cannot check a summary, which is a count or a group of keys.
+   */
+  #hiding(options: ReadOptions, isSummary: boolean): Pick<ListQuery, "wallMs"> {
+    const isLocal = options.level === "local";
+    const { hidesPastDates = isLocal, revision } = options;
+    const isHidden = hidesPastDates && (isLocal || (isSummary && revision === undefined));
     const wallMs = isHidden ? this.#options.overdueWallMs?.() : undefined;
     return wallMs === undefined ? {} : { wallMs };
   }
@@ -311,7 +316,7 @@ export class RangeReads {
     if (compareKeys(from, range.start) > 0) range = { ...range, start: from };
     let first: (ReadMeta & { readonly revision: Index }) | null = null;
     let count = 0;
-    const hiding = this.#hiding(options);
+    const hiding = this.#hiding(options, true);
     for (let slices = 1; range !== null; slices++) {
       const level: ReadOptions = first === null ? local : sliceOptionsOf(options);
       const answer = await this.#runSlice(

@@ -54,7 +54,7 @@ export class ReplicaReads {
       clock,
       limits,
       read: (query, read, wait) => this.read(query, read, wait),
-      overdueWallMs: () => this.#overdueWallMs(),
+      overdueWallMs: () => this.overdueWallMs(),
       readPast: (read, wait, query) =>
         this.#sliced.read((meter, slice) => read(this.withPast, meter, slice), { wait, query }),
     });
@@ -267,7 +267,8 @@ export class ReplicaReads {
     }
   }
 
-  #overdueWallMs(): number | undefined {
+  /** The time of day, if a key is past its date. */
+  overdueWallMs(): number | undefined {
     const replica = this.#slot.openReplica;
     try {
       return replica?.deadlines.overdueWallMs(this.#options.clock.wallMs());

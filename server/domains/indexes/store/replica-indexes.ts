@@ -50,7 +50,7 @@ import type {
   IndexStatus,
 } from "./index-port.ts";
 import type { OnceOptions, ReadMeta, ReadOptions, RowSelection } from "../../../store/options.ts";
-import type { Store } from "../../../store/store.ts";
+import type { ReplicaAccess } from "../../../api/access/replica-access.ts";
 import { placeIn } from "../queries/cursor.ts";
 import { countWithDefaults, hasOwnDefaults, rowsWithDefaults } from "./defaulted-listing.ts";
 import type { PrefixQuery } from "../queries/plan.ts";
@@ -60,7 +60,8 @@ import { TypeAudits } from "../queries/type-audits.ts";
 import { blockedAdvice, definitionText, limitTexts, progressText } from "./index-text.ts";
 import { foreignPlace, placePrefixOf, placesIn } from "./places.ts";
 
-export interface ReplicaIndexesOptions extends Pick<Store, "list" | "count">, ScanAccess {
+export interface ReplicaIndexesOptions
+  extends Pick<ReplicaAccess, "list" | "count" | "withLiveRows">, ScanAccess {
   readonly write: (
     command: FieldIndexCommand,
     options: OnceOptions,
@@ -193,7 +194,12 @@ export class ReplicaIndexes implements IndexPort {
     return { ok: true, ...seen.meta, indexes, revision: seen.revision } as const;
   }
 
-  async rows(query: IndexQuery, { after = null, ...options }: IndexRowsOptions) {
+  async rows(query: IndexQuery, options: IndexRowsOptions) {
+    const page = await this.#rows(query, { ...options, hidesPastDates: options.level === "local" });
+    return page.ok ? this.#options.withLiveRows(page, options) : page;
+  }
+
+  async #rows(query: IndexQuery, { after = null, ...options }: IndexRowsOptions) {
     const placePrefix = placePrefixOf(query, options.reverse === true ? "descending" : "ascending");
     if (after?.startsWith(placePrefix) === false) return foreignPlace;
     if (hasOwnDefaults(query)) {
@@ -282,8 +288,7 @@ export class ReplicaIndexes implements IndexPort {
       return unready(query, progressText(known.status), known.status.state === "blocked");
     }
     const entries = { prefix: entriesPrefix(id), ...entryRange(id, query) };
-    const showsPastDates = options.level !== "local";
-    const answer = await read(before.found, { ...entries, ...notBefore(before), showsPastDates });
+    const answer = await read(before.found, { ...entries, ...notBefore(before) });
     if (!answer.ok) return answer;
     const after = await this.#find(query, notBefore(answer));
     if (!after.ok) return after;
