@@ -183,7 +183,8 @@ function ofWrangler(fields: RecordFields, nowMs: number): RecordFields | null {
   if (!(timeMs > 0 && ttlMs <= ttlMsMax)) {
     throw wrong("Wrangler", `"${name}" is not a time in seconds within the next 3650 days`);
   }
-  return ttlMs > 0 ? { ...others, ...content, ttlMs } : null;
+  const date = ttl === null && { kvExpiresAtMs: Math.ceil(timeMs) };
+  return ttlMs > 0 ? { ...others, ...content, ttlMs, ...date } : null;
 }
 
 const wrong = (store: string, what: string): InputProblem =>

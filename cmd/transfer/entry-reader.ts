@@ -172,7 +172,7 @@ export class EntryReader {
       return null;
     }
     const { key, value, ...rest } = dumped.fields;
-    return this.#single(key, value, rest);
+    return this.#withLeaseChecked(this.#dated(key, value, rest), rest);
   }
 
   /** A table may have a column `ttl` with another meaning, as DNS records do. So the user must say what it means. */
@@ -202,7 +202,7 @@ export class EntryReader {
 
   /** Null if the key is skipped. */
   #withLeaseChecked(entry: Exported | null, { lease }: RecordFields): Exported | null {
-    if (entry === null || !isGiven(lease) || this.#isForeign) return entry;
+    if (entry === null || !isGiven(lease)) return entry;
     if (entry.ttlMs !== undefined || entry.expiresAtMs !== undefined) return entry;
     const { leased } = this.#options;
     if (leased === undefined) {
@@ -254,7 +254,7 @@ export class EntryReader {
 
   /** The value is in one field. Other fields have the names that an export gives them. */
   #single(key: unknown, value: unknown, others: RecordFields): Exported {
-    const { valueBase64, contentType, ttl, ttlMs, lease, dueInMs, ...unknown } = others;
+    const { valueBase64, contentType, ttl, ttlMs, lease: _, dueInMs, ...unknown } = others;
     const isNamed = (this.#options.names.value ?? "value").toLowerCase() !== "value";
     const isBytes = isGiven(valueBase64) && !(isNamed && isGiven(value));
     const isEmpty = valueBase64 === "" && value === undefined;
@@ -266,7 +266,6 @@ export class EntryReader {
       ...(isGiven(ttlMs) && { ttl }),
     };
     this.#leaveOut(lost);
-    if (isGiven(lease) && this.#isForeign) this.#counts.leased++;
     const type = contentType === "" ? undefined : contentType;
     // An export always writes `contentType`.
     const isOfExport = isGiven(ttlMs) && contentType !== undefined;

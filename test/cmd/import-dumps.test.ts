@@ -5,12 +5,13 @@ import * as assert from "uvu/assert";
 import { heldLengthMax } from "../../cmd/transfer/dump-detection.ts";
 import { importWallMs, importedPairs, importProblem, readImport } from "./import-reading.ts";
 
-/** Each key with its bytes and its time to live, and all notes. */
-async function imported(text: string, format?: string) {
-  const { puts, notes } = await readImport(text, { format });
-  const keys = puts.map(({ key, value, ttlMs }) =>
-    [key, Buffer.from(value).toString("latin1"), ...(ttlMs === undefined ? [] : [ttlMs])].join("="),
-  );
+/** Each key with its bytes and its deadline, and all notes. */
+async function imported(text: string, format?: string, leased: "keep" | "skip" = "keep") {
+  const { puts, notes } = await readImport(text, { format, leased });
+  const keys = puts.map(({ key, value, ttlMs, expiresAtMs }) => {
+    const deadline = ttlMs ?? (expiresAtMs && `date+${expiresAtMs - importWallMs}`) ?? [];
+    return [key, Buffer.from(value).toString("latin1"), deadline].flat().join("=");
+  });
   return { keys, notes: notes.join("\n") };
 }
 
@@ -46,8 +47,9 @@ test("an answer of Consul's HTTP API is decoded, and its sessions are reported",
   const { keys, notes } = await imported(text);
   assert.equal(keys, expected);
   assert.match(notes, /1 key had a lease/);
+  assert.match(await importProblem(text), /--keep-leased.*--skip-leased/);
   assert.match(
-    await importedPairs(text, { key: "Key", value: "Value", prefix: "c/" }),
+    await importedPairs(text, { key: "Key", value: "Value", prefix: "c/", leased: "keep" }),
     / c\/app\/port=8080$/,
   );
 });
@@ -80,6 +82,11 @@ test("a dump of etcd is decoded: from etcdctl, from the gateway, in pages and as
   );
 });
 
+test("a leased key of etcd is not made permanent without a flag", async () => {
+  assert.match(await importProblem(page(kvs)), /--keep-leased.*--skip-leased/);
+  assert.equal((await imported(page(kvs), undefined, "skip")).keys, ["app/=", "app/port=8080"]);
+});
+
 test("a dump of etcd that is empty, cut off or without values says so", async () => {
   assert.equal(await imported(`{${header}}`), { keys: [], notes: "" });
   assert.match((await imported(page(kvs.slice(1), 9))).notes, /has only 2 of 9 keys/);
@@ -104,8 +111,8 @@ test("a file for wrangler kv bulk put keeps its bytes and its times", async () =
       { key: "f", value: "1", expiration: now - 1 },
     ]),
   );
-  assert.equal(keys, ["a=AP8B", "b=\0\xff\x01", "c=1=60000", "d=1=90000", "e=1=60000"]);
-  assert.match(notes, /Wrangler.*\n.*metadata\n3 keys will expire\n1 key has expired/);
+  assert.equal(keys, ["a=AP8B", "b=\0\xff\x01", "c=1=60000", "d=1=date+90000", "e=1=60000"]);
+  assert.match(notes, /Wrangler.*\n.*metadata\n2 keys will expire\n1 key has expired/);
   const inMilliseconds = lines([{ key: "a", value: "1", expiration: importWallMs }]);
   assert.match(
     await importProblem(inMilliseconds, { format: "dump" }),

@@ -16,7 +16,7 @@ interface Given extends Partial<RecordOptions> {
   readonly prefix?: string;
   readonly holdsDates?: boolean;
   readonly ttlColumn?: string;
-  readonly leased?: "keep";
+  readonly leased?: "keep" | "skip";
 }
 
 interface Read {
