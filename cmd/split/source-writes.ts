@@ -13,6 +13,9 @@ import { QueueRows } from "../transfer/queue-rows.ts";
 import type { SplitSource } from "./split-plan.ts";
 
 const searchMsMax = 60_000;
+/** A watch shows only keys. */
+const unchecked =
+  "jobs, streams and series were not checked, so make sure that their writers were stopped";
 
 /** `revisions` has the last entry of each shard in the backup. */
 export async function sourceWrites(
@@ -30,7 +33,10 @@ export async function sourceWrites(
     return { verdict: "unknown", text: renderLine(text) };
   }
   if (found.key === null)
-    return { verdict: "unchanged", text: `no key of ${name} was written after the backup` };
+    return {
+      verdict: "unchanged",
+      text: `no key of ${name} was written after the backup; ${unchecked}`,
+    };
   const text = `warning: keys of ${name} were written after the backup, such as ${shownValue(found.key)}, and the new keyspace lacks these writes; stop the writers, and restore a new backup under another name`;
   return { verdict: "written", text: renderLine(text) };
 }

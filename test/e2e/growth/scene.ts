@@ -88,7 +88,10 @@ export class GrowthScene {
   async split(from: Home, to: Home): Promise<ReadonlyMap<string, string>> {
     const file = await this.backup();
     const lines = (await this.run(splitLine(file, from, to))).split("\n");
-    assert.is(lines.at(-1), `no key of ${from.keyspace} was written after the backup`);
+    assert.is(
+      lines.at(-1)?.split(";")[0],
+      `no key of ${from.keyspace} was written after the backup`,
+    );
     assert.is((await shardsAt(this.cluster.node(1), to.keyspace)).length, to.shards);
     return rowsInBackup(file, from.keyspace);
   }

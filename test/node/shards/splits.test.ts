@@ -222,7 +222,10 @@ scenario(
       settleMs,
       async () => (await kv.get("cart/1")) === undefined,
     );
-    assert.match(await split(file), /\nno key of default was written after the backup$/);
+    assert.match(
+      await split(file),
+      /\nno key of default was written after the backup; jobs, streams and series were not checked.*$/,
+    );
     await kv.delete("cart/2");
     assert.match(
       await split(file, { name: "b", shards: 1 }),
