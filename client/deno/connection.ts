@@ -83,7 +83,7 @@ export class DenoConnection {
     this.#client = client;
     this.#name = name;
     this.#path = name === "" ? "" : `/deno/${name}`;
-    this.#writeQuery = usesDates ? "?expiry=date" : "";
+    this.#writeQuery = `?expiry=${usesDates ? "date" : "ttl"}`;
     this.#strands = new WriteStrands({
       path: `${this.#path}/v2/atomic_writes${this.#writeQuery}`,
       timeoutMs: waitMsMax,

@@ -102,6 +102,18 @@ test("a write of Deno KV with an invalid `expiry` is rejected", () =>
     assert.match(new TextDecoder().decode(bytes), "use ttl or date");
   }));
 
+test("a write of Deno's own client, which names no `expiry`, stores a date", () =>
+  withStore(async (kv, store) => {
+    const request = kv.request.bind(kv);
+    kv.request = (asked, options) =>
+      request({ ...asked, path: asked.path.replace(/\?.*/, "") }, options);
+    const db = await openKv(library, kv, { expiry: "ttl" });
+    await db.set(["a"], 1, { expireIn: 60_000 });
+    const dated = [...store.rows.values()].map(({ expiresMs }) => expiresMs && isDate(expiresMs));
+    assert.equal(dated, [true]);
+    db.close();
+  }));
+
 test("adapters keep the order of calls, and store dates", () =>
   withStore(async (kv, store) => {
     const storage = secondaryStorage(kv, { expiry: "date" });

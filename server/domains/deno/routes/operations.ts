@@ -85,7 +85,7 @@ async function answerOfPort(
     const repeated = idempotencyOf(head, { target, body });
     if (!repeated.ok) return denoFailure(repeated);
     const { idempotency } = repeated;
-    const expiry = new URLSearchParams(queryOf(target)).get("expiry") ?? "ttl";
+    const expiry = new URLSearchParams(queryOf(target)).get("expiry") ?? "date";
     const usesDates = expiry === "date";
     if (action !== "snapshot_read" && !usesDates && expiry !== "ttl") {
       return denoFailure(notApplied(invalidValue("expiry", expiry, "ttl or date")));

@@ -137,7 +137,7 @@ export interface DataOptions {
   readonly port: DenoPort;
   /** From the client's own header. Deno's client sends none. */
   readonly idempotency: WriteOptions;
-  /** Whether the request has `expiry=date`. */
+  /** False if the request has `expiry=ttl`. */
   readonly usesDates: boolean;
   readonly random: Pick<Random, "bytes">;
 }
