@@ -190,11 +190,70 @@ const jobWrites: WriteCases = {
   "jobs.unschedule": onQueue((jobs) => jobs.unschedule("s"), addSchedule),
 };
 
+/** A list of the store does not show what these calls change. */
+const onGroup =
+  (call: QueueCall, prepare?: QueueCall): WriteCase =>
+  async ({ kv, lab, name }) => {
+    const jobs = lab.kv.jobs(name);
+    await prepare?.(jobs);
+    return {
+      call: () => call(kv.jobs(name)),
+      async state() {
+        const { due, groupLimit, records } = await jobs.status();
+        return [due, groupLimit, records, await allOf(jobs.groups())];
+      },
+    };
+  };
+
+const rate = { max: 1, per: "1s" } as const;
+const pauseGroup: QueueCall = (jobs) => jobs.group("g").pause();
+const addToGroup: QueueCall = (jobs) => jobs.add("x", { group: "g" });
+const finishJob: QueueCall = async (jobs) => {
+  await addWithId(jobs);
+  await (await jobs.take())?.finish();
+};
+
+const groupWrites: WriteCases = {
+  "jobs.records": onGroup((jobs) => jobs.records({ all: true })),
+  "jobs.rerun": onGroup(
+    (jobs) => jobs.rerun("a"),
+    async (jobs) => {
+      await jobs.records({ all: true });
+      await finishJob(jobs);
+    },
+  ),
+  "jobs.groupLimit": onGroup((jobs) => jobs.groupLimit(rate)),
+  "group.limit": onGroup((jobs) => jobs.group("g").limit(rate)),
+  "group.pause": onGroup(pauseGroup),
+  "group.resume": onGroup((jobs) => jobs.group("g").resume(), pauseGroup),
+  "group.delete": onGroup((jobs) => jobs.group("g").delete(), addToGroup),
+};
+
 /** Enough names to reach both shards of a keyspace. */
 const spreadNames = (prefix: string): string[] =>
   ["a", "b", "c", "d"].map((end) => `${prefix}/${end}`);
 
 const seriesNames = (lab: Lab, name: string) => () => allOf(lab.kv.series.list(`${name}/`));
+
+const prefixWrites: WriteCases = {
+  "queues.delete": async ({ kv, lab, name }) => {
+    const prefix = `${name}/`;
+    for (const each of ["a", "b"]) await lab.kv.jobs(prefix + each).add("x");
+    const state = () => allOf(lab.kv.queues({ prefix }).list());
+    return { call: () => kv.queues({ prefix }).delete(), state };
+  },
+  "streams.delete": async ({ kv, lab, name }) => {
+    const prefix = `${name}/`;
+    for (const each of ["a", "b"]) await lab.kv.stream(prefix + each).create();
+    const state = () => allOf(lab.kv.streams({ prefix }).list());
+    return { call: () => kv.streams({ prefix }).delete(), state };
+  },
+  "typed.updateMany": async ({ kv, lab }) => {
+    for (const id of ["a", "b"]) await lab.kv.put(`many/${id}`, '{"n":1}');
+    const store = kv.typed(json<{ n: number }>(), "many/");
+    return { call: () => store.updateMany({ where: { n: 1 } }, () => ({ n: 2 })) };
+  },
+};
 
 const indexOf = (kv: Client) => kv.typed(json(), "indexed/").index(["a"]);
 
@@ -313,6 +372,8 @@ export const clientWrites: WriteCases = {
   ...keyWrites,
   ...lockWrites,
   ...jobWrites,
+  ...groupWrites,
+  ...prefixWrites,
   ...streamWrites,
   ...seriesWrites,
   ...indexWrites,
@@ -348,6 +409,7 @@ const onShards =
 export const shardedWrites: WriteCases = {
   ...seriesWrites,
   ...indexWrites,
+  ...prefixWrites,
   "client.deleteRange": onShards((kv) => kv.deleteRange({ prefix: "r" })),
   "client.deleteRange, with a limit": onShards((kv) =>
     kv.deleteRange({ prefix: "r" }, { limit: 4 }),

@@ -42,16 +42,20 @@ testOutcomes("on several shards", shardedWrites, { keyspace: "test" });
 /** The functions that read, send nothing, or leave the sending to a function that has a case. */
 const withoutWrites = {
   exports:
-    "connect json Client Entry KvError Refusal StepFailed TypedStore keyvStore KeyvStore openKv secondaryStorage sessionStore rateLimiter",
+    "connect json Client Entry KvError Refusal StepFailed TypedStore keyvStore KeyvStore openKv secondaryStorage database sessionStore rateLimiter",
   client:
-    "get getMany list keys count history watch mirror leader status shards open follow keyspace shardOf txn typed jobs stream objects close",
+    "get getMany list keys count history watch mirror leader status shards open follow keyspace shardOf txn typed jobs queues stream streams objects close",
   index: "status list keys first count",
-  typed: "index get getMany list keys count history watch mirror txn",
+  typed:
+    "index get getMany list keys count history watch mirror txn findMany findFirst totals live",
   transaction: "when do otherwise and",
   mirror: "get has keys subscribe reached close",
   cluster: "status members backup",
   series: "count add get list levels",
-  jobs: "adding count status get list result schedules progress",
+  jobs: "adding signalling cancelling with count status get list result schedules progress group groups",
+  group: "status list",
+  queues: "list",
+  streams: "list",
   stream: "appending creating closing info read respond respondToChat",
   addedJob: "result",
   job: "text json step sleep waitFor children patched retirePatch defer output progress",
@@ -93,7 +97,10 @@ async function publicObjects(kv: Client): Promise<Record<string, unknown>> {
     lease: await kv.lease("1d"),
     leadership: await kv.campaign("a", "v"),
     jobs: kv.jobs("mail"),
+    group: kv.jobs("mail").group("g"),
+    queues: kv.queues({ prefix: "t/" }),
     stream: kv.stream("s"),
+    streams: kv.streams({ prefix: "t/" }),
     addedJob: await kv.jobs("mail").add("x"),
     job: await kv.jobs("mail").take(),
     worker: Object.fromEntries(
