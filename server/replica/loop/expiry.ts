@@ -55,8 +55,8 @@ export class Expiry {
   #underWay = 0;
   readonly #pace: WavePace;
   #backlogBeganMs = 0;
-  /** Every entry of the wave that is applied has removed as many rows as it may. So more are due. */
-  #isFull = false;
+  /** More rows are due: the sweep waits for a wave, or every applied entry of its wave has removed as many rows as it may. */
+  #hasBacklog = false;
 
   constructor(options: ExpiryOptions) {
     this.#options = options;
@@ -68,21 +68,25 @@ export class Expiry {
     if (this.#underWay > 0) return;
     const nowMs = this.#options.nowMs();
     const added = (this.#options.machine.addedDeadlines ?? 0) / expiredPerEntry;
-    if (!this.#isFull) {
+    const isDue = this.#isDue();
+    this.#hasBacklog &&= isDue;
+    if (!this.#hasBacklog) {
       this.#pace.reset(added, nowMs);
       this.#backlogBeganMs = nowMs;
     }
+    if (!isDue) return;
     const count = this.#pace.entriesForWriters(added) + this.#entriesForBacklog(nowMs);
+    // Another reset would give up the place of this replica among those that wait for a wave.
+    this.#hasBacklog = true;
     if (count === 0) return;
-    this.#isFull = true;
     while (this.#underWay < count && this.#isDue() && this.#propose());
-    if (this.#underWay === 0) this.#isFull = false;
+    if (this.#underWay === 0) this.#hasBacklog = false;
   }
 
   #entriesForBacklog(nowMs: number): number {
     const { groupSpace, history, quota, traffic } = this.#options;
     // If the history falls far behind, all writes wait for it.
-    if (this.#isFull && history?.isBehind === true) return 0;
+    if (this.#hasBacklog && history?.isBehind === true) return 0;
     const yields =
       nowMs - this.#backlogBeganMs >= yieldsAfterMs &&
       !traffic.isIdle(nowMs) &&
@@ -123,7 +127,7 @@ export class Expiry {
     const isAdded = writes.add(command, nowMs(), (answer) => {
       this.#underWay--;
       const keys = answer.ok && answer.result.op === "expired" ? answer.result.keys : [];
-      this.#isFull &&= keys.length >= expiredPerEntry;
+      this.#hasBacklog &&= keys.length >= expiredPerEntry;
       if (this.#underWay === 0) this.#pace.ended(nowMs());
     });
     if (!isAdded) return false;
