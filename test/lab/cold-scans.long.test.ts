@@ -66,6 +66,10 @@ const scansOf: Record<string, Read[]> = {
   queueStatus: [ask("/v1/jobs/later/status")],
   listJobs: [ask("/v1/jobs/q/list?state=due&limit=1000")],
   listSchedules: [ask("/v1/jobs/later/schedules")],
+  listJobRecords: [ask("/v1/jobs/ended/records?state=cancelled&limit=1000")],
+  listJobGroups: [ask("/v1/jobs/grouped/groups?limit=1000")],
+  getJobGroup: [ask("/v1/jobs/grouped/group?group=g")],
+  listQueues: [ask("/v1/queues?prefix=each/&limit=1000")],
   getJobSteps: [ask("/v1/jobs/long/steps?id=a")],
   series: [ask("/v1/series?names&limit=1000")],
   indexRows: ["", "&count"].map((shape) => ask(`/v1/indexes/rows?prefix=i/&fields=a${shape}`)),
@@ -82,6 +86,7 @@ const withoutScan = [
   "lease",
   "awaitJob",
   "getJob",
+  "findJobRecords",
   "getLostTokens",
   "indexes",
   "seriesLevels",
@@ -110,7 +115,7 @@ async function putAll({ process }: LabServer, keyOf: (at: number) => string, tex
 }
 
 /** Returns a revision after which all keys below `k/` have changed. */
-async function fill(server: LabServer): Promise<number> {
+async function fill(server: LabServer, { kv }: Lab): Promise<number> {
   assert.ok(
     (await server.process.store.ports.indexes.create({ prefix: "i/", fields: ["a"], flat: false }))
       .ok,
@@ -134,6 +139,11 @@ async function fill(server: LabServer): Promise<number> {
     (at) => `long/job/a.steps${String(at).slice(-3)}`,
     '{"name":"a","at":0,"kind":"step"}\n',
   );
+  await ask("/v1/jobs/ended/records", { all: true }, "PUT")(server, 0);
+  await postAll("/v1/jobs/each%2FEACH", { value: "" });
+  await postAll("/v1/jobs/grouped", { value: "", group: "g" });
+  await Promise.all(numbers.map((at) => kv.jobs("grouped").group(`${at}`).pause()));
+  await Promise.all(numbers.map(async () => (await kv.jobs("ended").add("")).cancel()));
   await postAll("/v1/stream/EACH", [], "PUT");
   await ask("/v1/stream/log", [], "PUT")(server, 0);
   await postAll("/v1/stream/log", { text: "a" });
@@ -160,7 +170,7 @@ async function fill(server: LabServer): Promise<number> {
 test("puts go on during each cold read, also without prefetches, and its response is that of a warm node", () =>
   withCluster(async (lab, cluster) => {
     let revision = 0;
-    await longestPutMs(lab, async () => (revision = await fill(leaderOf(lab, cluster))));
+    await longestPutMs(lab, async () => (revision = await fill(leaderOf(lab, cluster), lab)));
     const server = leaderOf(lab, cluster);
     const { replica } = server.process;
     const { term } = replica.leadership;
