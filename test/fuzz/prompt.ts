@@ -176,7 +176,10 @@ export function checkRendering(tape: Tape): void {
   const start = renderKeyStart(key);
   if (start !== "") {
     const whole = start.startsWith('"') ? `${start}"` : start;
-    const command = { name: "list", options: { prefix: key, instantOfEachShard: true } };
+    const command = {
+      name: "list",
+      options: { prefix: key, instantOfEachShard: true, hidesPastDates: true },
+    };
     assert.equal(readBack(`list ${whole}`), { ok: true, command });
   }
   const asJson = jsonLine({ key });

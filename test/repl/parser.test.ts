@@ -63,9 +63,18 @@ const others: [line: string, command: unknown][] = [
   [" \t ", null],
   ["get k", { name: "get", key: "k", options: {} }],
   ['del "a b"', { name: "del", key: "a b", options: {} }],
-  ["list", { name: "list", options: { prefix: "", instantOfEachShard: true } }],
-  ["list user/", { name: "list", options: { prefix: "user/", instantOfEachShard: true } }],
-  ["list '--x'", { name: "list", options: { prefix: "--x", instantOfEachShard: true } }],
+  [
+    "list",
+    { name: "list", options: { prefix: "", instantOfEachShard: true, hidesPastDates: true } },
+  ],
+  [
+    "list user/",
+    { name: "list", options: { prefix: "user/", instantOfEachShard: true, hidesPastDates: true } },
+  ],
+  [
+    "list '--x'",
+    { name: "list", options: { prefix: "--x", instantOfEachShard: true, hidesPastDates: true } },
+  ],
   [
     "get k --max-stale 2s",
     { name: "get", key: "k", options: { level: "local", maxStaleMs: 2_000 } },

@@ -76,7 +76,7 @@ export class Expiry {
     }
     if (!isDue) return;
     const count = this.#pace.entriesForWriters(added) + this.#entriesForBacklog(nowMs);
-    // Another reset would give up the place of this replica among those that wait for a wave.
+    // After another reset, this replica would be the last of those that wait for a wave.
     this.#hasBacklog = true;
     if (count === 0) return;
     while (this.#underWay < count && this.#isDue() && this.#propose());

@@ -124,7 +124,7 @@ export const endingScenarios: readonly Scenario[] = [
     log: {
       bull: "removed, kept, default, missing, found, found",
       kv: "removed, kept, default, missing, found, missing",
-      difference: "By default, a finished job is removed",
+      difference: "By default, a plain job that succeeds at once is removed",
     },
   },
   {

@@ -109,7 +109,7 @@ export const queueScenarios: readonly Scenario[] = [
     log: {
       bull: "a, b, nothing, c, nothing, d",
       kv: "a, b, nothing, c, nothing, nothing",
-      difference: "Only the queue has a limit, so it applies to every worker",
+      difference: "The limit applies to every worker",
     },
   },
   {
