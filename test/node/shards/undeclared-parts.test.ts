@@ -137,7 +137,8 @@ scenario("every operation rejects the parts that it does not declare", async (sc
   const check = async (send: Send, operation: HttpOperation, [name, sent]: [string, Sent]) => {
     const { status, text } = await send(sent);
     const isProblem = operation.access !== "own";
-    const needsOutcome = isProblem && !/^GET |batch\/(?:read|queries)/.test(operation.route);
+    const needsOutcome =
+      isProblem && !/^GET |batch\/(?:read|queries)|v1\/query$/.test(operation.route);
     const isRejected = status === 400 && text.includes(name);
     if (!isRejected || (needsOutcome && parsed(text)["outcome"] !== "not_applied"))
       missed.push(`${sent.method} ${sent.target} with ${name}: ${status} ${text.slice(0, 200)}`);
