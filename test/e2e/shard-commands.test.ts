@@ -175,7 +175,7 @@ scenario(
       { key: "post/due/_s.01798288951966-s", value: '{"attempt":0}' },
       { key: "post/job/s", value: "s" },
       { key: "post/job/d.result", value: "d" },
-      { key: "post/job/d.done", value: '{"attempt":1}' },
+      { key: "post/job/d.done", value: '{"attempt":1}', ttlMs: 60_000 },
       ...job("post/eu", "c"),
       ...plain,
     ];

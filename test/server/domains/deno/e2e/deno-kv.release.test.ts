@@ -26,7 +26,7 @@ function run(scope: Scope, runtime: keyof typeof commands, program: string, url:
   const runs = join(root, "node_modules/.bin", name);
   return new KvProcess(scope, {
     name: `${program} on ${runtime}`,
-    command: [runs, ...options, resolve(root, "test/e2e/deno-kv", program), url],
+    command: [runs, ...options, resolve(import.meta.dirname, program), url],
     directory: scope.temporaryDirectory(),
     environment: { DENO_KV_ACCESS_TOKEN: "anything" },
     input: "pipe",
