@@ -119,6 +119,11 @@ class SeatChanges {
   }
 
   #check(key: string, seat: Seat | undefined): void {
+    const holder = this.#seats.get(key)?.user;
+    // An alarm and the next hold may share a commit. A watch shows only the last change of a key in it.
+    if (seat !== undefined && holder !== undefined && seat.user !== holder) {
+      this.#check(key, undefined);
+    }
     const before = this.#seats.get(key);
     this.#seats.set(key, seat);
     const isAllowed =
