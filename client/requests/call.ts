@@ -85,6 +85,7 @@ export interface Timing {
 
 export interface Reply {
   readonly status: number;
+  /** May be a getter of a class, which a spread leaves out. */
   readonly headers: Headers;
   readonly bytes: Uint8Array;
 }

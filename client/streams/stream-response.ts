@@ -81,7 +81,8 @@ async function poll(source: StreamSource, query: StreamQuery, signal: AbortSigna
   } finally {
     cancelTimer();
   }
-  const { status, bytes, ...reply } = await requests.ask(pageCall(source, { offset }, signal));
+  const reply = await requests.ask(pageCall(source, { offset }, signal));
+  const { status, bytes } = reply;
   const headers = new Headers(reply.headers);
   // The protocol demands a cursor above that of the request.
   const cursor = /^\d{1,15}$/.test(query.cursor ?? "") ? Number(query.cursor) : 0;

@@ -1,9 +1,13 @@
 /** `kv.stream`: its writes, `read` and `respond`. The nodes are simulated. */
 
+import { once } from "node:events";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { z } from "zod";
-import { bytes, json, text, type Stream } from "../../../../../client/client.ts";
+import { bytes, json, KvError, text, type Stream } from "../../../../../client/client.ts";
+import type { Call, Reply } from "../../../../../client/requests/call.ts";
+import { SocketAnswer } from "../../../../../client/sockets/answer.ts";
+import { responseTo } from "../../../../../client/streams/stream-response.ts";
 import { simulate } from "../../../../../lab/simulate.ts";
 import { startWorker, story, until } from "../../jobs/lab/job-scene.ts";
 import { rejection, relayedClient } from "../../../../lab/relayed-client.ts";
@@ -385,6 +389,21 @@ story("a long poll of `respond` ends within 8 s, and misses no message", async (
     const last = first.status === 204 ? await poll(first.headers.get("stream-next-offset")) : first;
     assert.equal(await last.json(), [afterMs]);
   }
+});
+
+story("a long poll that ends early keeps the headers of a reply from a socket", async () => {
+  const fields = [
+    ["content-type", "application/json"],
+    ["stream-next-offset", "7_1"],
+  ] as const;
+  async function ask({ path, signal }: Call): Promise<Reply> {
+    if (!path.includes("long-poll")) return new SocketAnswer(200, fields, Buffer.from("[]"));
+    await once(signal as AbortSignal, "abort");
+    throw new KvError("aborted", "the call was aborted");
+  }
+  const source = { name: "s", form: {}, port: { requests: { ask }, afterWrites() {} } };
+  const { status, headers } = await responseTo(source as never, get("?offset=7_1&live=long-poll"));
+  assert.equal([status, headers.get("stream-next-offset")], [204, "7_1"]);
 });
 
 test.run();
