@@ -11,7 +11,7 @@ import {
   utimesSync,
 } from "node:fs";
 import { join } from "node:path";
-import { type Release, releasedExecutable, root } from "../e2e/executable.ts";
+import { lastRelease, type Release, releasedExecutable, root } from "../e2e/executable.ts";
 import type { Scope } from "../e2e/scope.ts";
 
 function run(program: string, args: readonly string[], directory = root): void {
@@ -26,12 +26,12 @@ export function whyNoHistory(release: string): string | null {
 }
 
 /**
- * Returns a directory with the released source, which the caller must not change. `test/run.ts` shares the sources among
+ * Returns a directory with the released source, which the caller must not change. `test/run.ts` shares the last release among
  * all files in `RELEASED_DIRECTORY`, because the compile caches find a module by its path.
  */
 export function checkOutReleased(scope: Scope, release: Release): string {
   const shared = process.env["RELEASED_DIRECTORY"];
-  if (shared !== undefined) return join(shared, release);
+  if (shared !== undefined && release === lastRelease) return join(shared, release);
   return checkOutInto(scope.temporaryDirectory(), release);
 }
 
