@@ -5,6 +5,7 @@ import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
+import type { Request } from "playwright-core";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../client/client.ts";
@@ -196,10 +197,13 @@ async function chat(scope: Scope, path: string): Promise<void> {
   }
   call.say("zwei").end();
   await shows("eins zwei", "ready");
-  await Promise.all([
-    page.waitForResponse(/stream$/).then((each) => each.finished()),
-    page.reload(),
-  ]);
+  // `finished()` of a response has no time limit, and never resolves if the browser reports the request as aborted.
+  const isResumption = (request: Request): boolean => request.url().endsWith("/stream");
+  const ends = [
+    page.waitForEvent("requestfinished", isResumption),
+    page.waitForEvent("requestfailed", isResumption),
+  ];
+  await Promise.all([Promise.any(ends), page.reload()]);
   await shows("eins zwei", "ready");
   lines.push("why?", "eins zwei");
 
