@@ -42,7 +42,7 @@ export async function withLiveRows<Page extends PageOfRows>(
     for (const row of due) {
       const found = look(lifeQueryOf(row));
       if (!found.ok) return found;
-      assert(found.answer.type === "transaction", "the result is that of a transaction");
+      assert(found.answer.type === "transaction", "a transaction has a transaction result");
       const { result } = found.answer;
       if (result.op === "transaction" && !result.succeeded) gone.add(row);
     }
