@@ -23,6 +23,8 @@ export type { NodeObserver, ObservedEntry, Timer } from "./options.ts";
  * an `Error` if the options are wrong, or if a port or the directory cannot be used.
  */
 export async function startNode(options: NodeOptions): Promise<EmbeddedNode> {
+  // A program without types may pass nothing.
+  options ??= {} as NodeOptions;
   if (asksForFreePort(options)) options = await withFreePort(options);
   const { node, start } = prepareNode(setupOf(options));
   await start();

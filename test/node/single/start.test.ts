@@ -93,7 +93,8 @@ scenario("options that contradict `single` are rejected by name", async (scope) 
   await rejectsWith(startSingle(scope, { dataDir: "" }), "dataDir is empty");
   await rejectsWith(startSingle(scope, { id: 0 }), "id 0 is not a whole number");
   await rejectsWith(startNode({ single: "yes" } as never), "`single` is invalid");
-  await rejectsWith(startNode({ single: false } as never), "id is missing");
+  for (const options of [{ single: false }, undefined, null])
+    await rejectsWith(startNode(options as never), "id is missing");
 });
 
 scenario("no cluster is made beside the directory of another node", async (scope) => {
