@@ -29,6 +29,7 @@ const { values: flags } = parseArgs({
 const etcd = ["--etcd", flags.etcd];
 const packages = ["--packages", flags.packages];
 const postgres = ["--postgres", flags.postgres];
+const redis = ["--redis", flags.redis];
 const other =
   flags.other === undefined
     ? []
@@ -45,17 +46,34 @@ const sections: Record<string, string[][]> = {
     [...words("bench hot"), ...etcd],
   ],
   library: [
-    [...words("bench program --runtimes node --cases put,get,incr,put-ttl"), ...etcd, ...packages],
+    [
+      ...words("bench program --runtimes node --cases put,get,incr,put-ttl"),
+      ...etcd,
+      ...redis,
+      ...packages,
+    ],
   ],
   jobs: [
-    [...words("bench jobs --warm-up 30 --groups 200 --idle-seconds 3"), ...packages, ...other],
-    [...words("bench jobs --warm-up 30 --concurrency 64 --sync-ms 2 --idle-rate 0"), ...packages],
+    [
+      ...words("bench jobs --warm-up 30 --groups 200 --idle-seconds 3"),
+      ...redis,
+      ...packages,
+      ...other,
+    ],
+    [
+      ...words("bench jobs --warm-up 30 --concurrency 64 --sync-ms 2 --idle-rate 0"),
+      ...redis,
+      ...packages,
+    ],
   ],
   steps: [[...words("bench steps --rounds 3 --warm-up 20"), ...postgres, ...packages, ...other]],
   peers: [
     [
       ...words("bench calls --peers PostgreSQL,BullMQ,DBOS,Restate --links loopback,network"),
-      ...["--redis", flags.redis, ...postgres, ...packages],
+      ...words("--cases put,transfer,job,steps --warm-up 200 --rounds 3 --seconds 1"),
+      ...redis,
+      ...postgres,
+      ...packages,
     ],
   ],
   transactions: [[...words("bench transactions"), ...postgres, ...packages]],
