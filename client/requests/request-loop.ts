@@ -281,7 +281,8 @@ export class RequestLoop {
     const running = new Set<Exchange>();
     const longest = new LongestHistory(call);
     try {
-      let newest: Exchange | null = null;
+      // The newest of the requests that still run.
+      let newest: Exchange | undefined;
       for (let asksNext = true; ;) {
         const url = asksNext && !limit.isOver ? this.#next(asked) : undefined;
         if (url !== undefined && !misses.isTooLate(limit.leftMs)) {
@@ -290,7 +291,7 @@ export class RequestLoop {
           if (!eachNodeOnce && !isLong && !isHeld(call))
             this.#search?.attend(newest, mayMove(call), call.waitMs);
         }
-        if (newest === null || running.size === 0) break;
+        if (newest === undefined) break;
         const hasMore = endpoints.candidates().some((each) => !asked.has(each));
         const isDoubted: boolean =
           !hasMore && mayOverlap(call) && !isHeld(call) && newest.mayBeStale;
@@ -306,7 +307,7 @@ export class RequestLoop {
           if (hasResult && asksNext && !hasMore) break;
           // A write whose last try has no time for its answer would end with the outcome `unknown`.
           const hasTime = !limit.isOver && (!call.write || limit.leftMs >= writeShareMsMin);
-          if (isDoubted && asksNext && running.has(newest) && hasTime) {
+          if (isDoubted && asksNext && hasTime) {
             newest = this.#send(newest.url, call, { ...progress, asked, running, headStartMs });
             running.add(newest);
           }
@@ -314,6 +315,7 @@ export class RequestLoop {
         }
         asksNext = true;
         running.delete(exchange);
+        newest = [...running].at(-1);
         if (call.write && exchange.wasResent === true) misses.doubt();
         const got = this.#verdicts.judged(exchange.url, call, {
           ended: await exchange.ended,

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { ConnectOptions } from "../../client/client.ts";
+import type { Client, ConnectOptions } from "../../client/client.ts";
 import { simulateTime } from "../fake-time.ts";
 import { fakeClient, problem, type Handler } from "./fake-server.ts";
 import { allOf } from "./store.ts";
@@ -13,13 +13,17 @@ const counted = (count: number, cursor?: string): Response =>
 const later = (ms: number, response: () => Response): Promise<Response> =>
   new Promise((resolve) => setTimeout(() => resolve(response()), ms));
 
-/** Counts on two nodes. Returns the number or the error, the time, and the hosts that have got the count. */
-async function countWith(handler: Handler, options: ConnectOptions = {}) {
+/** Counts on two nodes, or makes another call. Returns the number or the error, the time, and the hosts that have got the call. */
+async function countWith(
+  handler: Handler,
+  options: ConnectOptions = {},
+  call = (kv: Client) => kv.count(),
+) {
   using _time = simulateTime();
   const defaults = { discover: false, timeout: undefined } as unknown as ConnectOptions;
   const { kv, asked } = fakeClient(handler, { ...defaults, ...options });
   try {
-    const result = await kv.count().catch(String);
+    const result = await call(kv).catch(String);
     const hosts = asked.flatMap(({ origin, path }) =>
       path === "/readyz" ? [] : [origin.slice(7, 10)],
     );
@@ -87,6 +91,22 @@ test("a read succeeds if the connection of its second request has died", async (
     const reads = [first, () => never];
     const { result, ms } = await countWith(alive(() => reads.shift()?.() ?? counted(7)));
     assert.is(result, 7);
+    assert.ok(ms <= endMs, `${ms} ms`);
+  }
+});
+
+test("a call whose connection has died is sent again after a refused try", async () => {
+  const [dead, refused] = [() => never, () => "refused" as const];
+  const get = async (kv: Client) => (await kv.request({ method: "GET", path: "/v1/kv/k" })).status;
+  for (const [call, tries, expected, endMs] of [
+    [undefined, [dead, refused], [7, ["one", "two", "one"]], 16_000],
+    [undefined, [refused, dead, refused], [7, ["one", "two", "two", "two"]], 16_000],
+    [get, [refused, dead, refused], [200, ["one", "two", "two", "two"]], 6_000],
+  ] as const) {
+    const left = [...tries];
+    const handler = alive(() => left.shift()?.() ?? counted(7));
+    const { result, hosts, ms } = await countWith(handler, {}, call);
+    assert.equal([result, hosts], expected);
     assert.ok(ms <= endMs, `${ms} ms`);
   }
 });

@@ -204,4 +204,12 @@ export const regressions: readonly Regression[] = [
     testName:
       "a watch from now begins with its revision, even if a change comes before its first batch",
   },
+  {
+    name: "a refused try ends the doubt about a kept connection",
+    file: "client/requests/request-loop.ts",
+    find: "newest = [...running].at(-1);",
+    replace: "if (running.size === 0) newest = undefined;",
+    testFile: "test/client/long-reads.test.ts",
+    testName: "a call whose connection has died is sent again after a refused try",
+  },
 ];
