@@ -512,12 +512,14 @@ export class Checks {
     const known = this.#leaders.get(term);
     const shadow = this.#shadow(id);
     const { incarnation, trail } = shadow;
+    const newest = must(trail[trail.length - 1], "a log has a configuration").configuration;
+    // The only voter wins before it saves its vote. While its disk is full, `#checkTerm` keeps it from showing the term.
+    if (shadow.hardState.term < term && isMajority(newest, (voter) => voter.id === id)) return;
     claim(known === undefined, () => `${known} and ${incarnation} both lead term ${term}`);
     this.#leaders.set(term, incarnation);
     if (term > (this.newestLeader?.term ?? 0)) this.newestLeader = { id, term };
     const hasVoted = (voter: Member): boolean =>
       this.#votes.get(`${voter.incarnation} ${term}`) === id;
-    const newest = must(trail[trail.length - 1], "a log has a configuration").configuration;
     claim(
       isMajority(newest, hasVoted),
       () => `node ${id} leads term ${term} without the votes of a majority`,

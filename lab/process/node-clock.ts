@@ -29,11 +29,18 @@ export function simulatedNodeClock({ clock, tickMs, coverage, life }: NodeClockO
     tick();
     ticked(count);
   };
+  /** The end of all faults cuts a hanging sync short. That turns back the clock of a process which has already read it. */
+  let latestMs = -Infinity;
+  const monotonicMs = (): number => {
+    const nowMs = clock.monotonicMs();
+    latestMs = Math.max(latestMs, nowMs);
+    return nowMs;
+  };
   const every: Clock["every"] = (ms, tick) => clock.every(ms, () => run(1, tick));
   const after: Clock["after"] = (ms, tick) => {
+    const sinceMs = monotonicMs();
     // A wait that is shorter than a tick counts as one tick.
-    const count = Math.max(1, Math.round(ms / tickMs));
-    const sinceMs = clock.monotonicMs();
+    const count = Math.max(1, Math.round((ms - (latestMs - sinceMs)) / tickMs));
     let isOver = false;
     const timer = clock.after(ms, () => {
       isOver = true;
@@ -50,5 +57,5 @@ export function simulatedNodeClock({ clock, tickMs, coverage, life }: NodeClockO
       },
     };
   };
-  return { ...clock, every, after };
+  return { ...clock, monotonicMs, every, after };
 }
