@@ -224,18 +224,25 @@ class Requests {
   }
 }
 
+/** Only the stored jobs show that these requests are bad, so each of them takes a log entry. */
+const stateRejections = ["a job of another group has this id", "the group of the job was deleted"];
+
 export async function checkJobOptions(tape: Tape): Promise<void> {
   const scene = new JobScene();
   const requests = new Requests(tape, scene);
   for (let step = 0; step < 40 && !tape.isAtEnd; step++) {
     const request = requests.next();
-    const { writes } = scene.store;
+    const { writes, rows } = scene.store;
     scene.limitReads(1_000);
     const { status, json } = await scene.ask(...request);
     const shown = JSON.stringify([request, json]);
     const isUnknownJob = status === 404 && /^q\/(?:signal|steps)/.test(request[1]);
     assert.ok(status < 300 || [400, 409, 413].includes(status) || isUnknownJob, shown);
-    if (status === 400) assert.is(scene.store.writes, writes, shown);
+    if (status === 400) {
+      assert.equal(scene.store.rows, rows, shown);
+      const isOfState = stateRejections.some((text) => shown.includes(text));
+      assert.is(scene.store.writes, writes + (isOfState ? 1 : 0), shown);
+    }
     requests.tokens.push(
       ...(JSON.stringify(json).match(/(?:~\w+\.)?\d{14}(?:\.\d{14})?-[\w-]+/g) ?? []),
     );
