@@ -212,4 +212,12 @@ export const regressions: readonly Regression[] = [
     testFile: "test/client/long-reads.test.ts",
     testName: "a call whose connection has died is sent again after a refused try",
   },
+  {
+    name: "voters that agree doubt each other after the wrong one is gone",
+    file: "server/replica/loop/replica-comparison.ts",
+    find: "return this.#endDoubtIfAgreed(comparison);",
+    replace: "return;",
+    testFile: "test/server/replica/loop/replica-comparison.test.ts",
+    testName: "two voters that agree stop doubting each other when the wrong one is gone",
+  },
 ];

@@ -154,6 +154,8 @@ export class ReplicaComparison {
   #question: { readonly from: NodeId; readonly index: Index } | null = null;
   #differing: readonly NodeId[] = [];
   #isUndecided = false;
+  /** The index of the last verdict, and the time at which this node took it. */
+  #lastVerdict = { index: index(0), atMs: -Infinity };
 
   constructor(options: ReplicaComparisonOptions) {
     this.#options = options;
@@ -169,11 +171,16 @@ export class ReplicaComparison {
    * too when a person removes the other voters that differ from the cluster, or deletes their directories.
    */
   get isDoubted(): boolean {
-    if (!this.#isUndecided) return false;
+    return (
+      this.#isUndecided && this.#differing.includes(this.#options.self) && this.#rivals.length > 0
+    );
+  }
+
+  /** The other voters of the last verdict that still have their states. */
+  get #rivals(): NodeId[] {
     const { self, raft, isWiped } = this.#options;
     const voting = voters(raft.configuration);
-    const isOther = (id: NodeId): boolean => id !== self && voting.includes(id) && !isWiped(id);
-    return this.#differing.includes(self) && this.#differing.some(isOther);
+    return this.#differing.filter((id) => id !== self && voting.includes(id) && !isWiped(id));
   }
 
   /** On the leader: another voter differs, and no majority has decided yet. The leader must not send its state. */
@@ -288,7 +295,7 @@ export class ReplicaComparison {
   #judge(comparison: Comparison): void {
     const { configuration } = this.#options.raft;
     const majority = this.#majorityIn(comparison);
-    if (majority === undefined) return;
+    if (majority === undefined) return this.#endDoubtIfAgreed(comparison);
     const equal = equalTo(comparison, majority);
     const differing = configuration.members
       .map(({ id }) => id)
@@ -320,6 +327,16 @@ export class ReplicaComparison {
     });
   }
 
+  /** With more than three voters, equal ones can be doubted together. That ends when all who are left agree in a later comparison. */
+  #endDoubtIfAgreed(comparison: Comparison): void {
+    const { index: at, startMs, checksums } = comparison;
+    if (!this.isDoubted || at < this.#lastVerdict.index || startMs < this.#lastVerdict.atMs) return;
+    if (!this.#isUnanimous(comparison) || !this.#rivals.every((id) => checksums.has(id))) return;
+    const verdict: Verdict = { kind: "verdict", index: at, marks: null, differing: [] };
+    this.#tellAll(verdict);
+    this.accept(verdict);
+  }
+
   /** Whether all voters that have answered have equal checksums. */
   #isUnanimous(comparison: Comparison): boolean {
     const answered = this.#votersIn(comparison);
@@ -344,10 +361,11 @@ export class ReplicaComparison {
 
   /** Takes the verdict of the leader, which may be this node. */
   accept({ index: at, marks: checksums, differing }: Verdict): void {
-    const { self, warn } = this.#options;
+    const { self, warn, clock } = this.#options;
     if (!isSame(this.#differing, differing)) warn(sentence(at, differing, checksums !== null));
     this.#differing = differing;
     this.#isUndecided = checksums === null;
+    this.#lastVerdict = { index: at, atMs: clock.monotonicMs() };
     if (checksums === null || !differing.includes(self)) return;
     // A snapshot may have replaced the state that the verdict is about.
     const own = this.#options.checksums.at(at);

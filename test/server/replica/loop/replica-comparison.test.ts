@@ -22,12 +22,15 @@ function tamper(nodes: SimulatedNodes, id: NodeId): void {
   nodes.host(id).machine.readRows((rows) => (rows as MapRows).put(row, index(1)));
 }
 
-function cluster(limits: Partial<Limits> = {}): {
+function cluster(
+  limits: Partial<Limits> = {},
+  count = 3,
+): {
   nodes: SimulatedNodes;
   leader: NodeId;
   followers: readonly NodeId[];
 } {
-  const nodes = new SimulatedNodes({ count: 3, limits });
+  const nodes = new SimulatedNodes({ count, limits });
   const leader = nodes.awaitLeader();
   put(nodes, leader, "a");
   const followers = nodes.ids.filter((id) => id !== leader);
@@ -177,6 +180,45 @@ test("a person decides by deleting the directory of the node that is wrong", () 
   nodes.wipe(wrong);
   awaitRightState(nodes, right, behind);
   nodes.time.until(() => nodes.host(wrong).machine.has("d"), 60_000);
+});
+
+/** Of five voters, the leader and one follower are right, one is wrong, and two need a snapshot. */
+function undecidedOfFive() {
+  const limits = { logEntriesMax: 2, logTailBytesMin: 1, checkpointBytes: 1 };
+  const { nodes, leader, followers } = cluster(limits, 5);
+  const [wrong, right, ...behind] = followers as [NodeId, NodeId, NodeId, NodeId];
+  for (const id of behind) nodes.crash(id);
+  for (let i = 0; i < 200; i++) put(nodes, leader, `b${i}`);
+  nodes.time.run(60_000);
+  tamper(nodes, wrong);
+  put(nodes, leader, "c");
+  for (const id of behind) nodes.start(id);
+  nodes.time.run(20_000);
+  assert.ok([leader, wrong, right].every((id) => nodes.replica(id).info.isDoubted));
+  return { nodes, leader, wrong, right, behind: behind[0] };
+}
+
+test("two voters that agree stop doubting each other when the wrong one is gone", () => {
+  for (const isRemoved of [false, true]) {
+    const { nodes, leader, wrong, right, behind } = undecidedOfFive();
+    const { revision } = nodes.replica(leader).configurations.committed;
+    const change = { kind: "remove", id: wrong } as const;
+    if (isRemoved)
+      nodes.replica(leader).changeCluster({ kind: "change", change, revision }, () => {});
+    else nodes.wipe(wrong);
+    awaitRightState(nodes, right, behind);
+  }
+});
+
+test("the doubt stays if the voter that differs is only down, or if another one is gone", () => {
+  for (const isDown of [false, true]) {
+    const { nodes, leader, wrong, right, behind } = undecidedOfFive();
+    if (isDown) nodes.crash(wrong);
+    else nodes.wipe(right);
+    nodes.time.run(30_000);
+    assert.ok(nodes.replica(leader).info.isDoubted);
+    assert.not(nodes.host(behind).machine.has("c"));
+  }
 });
 
 test("a learner that differs casts no doubt on the leader", () => {
