@@ -263,9 +263,14 @@ class Simulation {
   async #runUntil(isDone: () => boolean, what: () => string): Promise<void> {
     const waitMs = this.#healingMs;
     let endMs = this.#time.nowMs + waitMs;
+    // A doubt that no person can end has to fail the run.
+    let mendsLeft = this.#processes.length;
     while (!isDone()) {
       const isLate = this.#time.nowMs >= endMs - waitMs / 2;
-      if (isLate && endDoubt(this.#processes, this.#leftOut)) endMs += waitMs;
+      if (isLate && mendsLeft > 0 && endDoubt(this.#processes, this.#leftOut)) {
+        mendsLeft--;
+        endMs += waitMs;
+      }
       claim(
         this.#step(endMs),
         () => `a mended majority is stuck: ${what()}; ${this.#describeVoters()}`,
