@@ -182,7 +182,7 @@ test("a person decides by deleting the directory of the node that is wrong", () 
   nodes.time.until(() => nodes.host(wrong).machine.has("d"), 60_000);
 });
 
-/** Of five voters, the leader and one follower are right, one is wrong, and two need a snapshot. */
+/** The cluster has five voters. The leader and one follower are right, one is wrong, and two need a snapshot. */
 function undecidedOfFive() {
   const limits = { logEntriesMax: 2, logTailBytesMin: 1, checkpointBytes: 1 };
   const { nodes, leader, followers } = cluster(limits, 5);
