@@ -163,6 +163,10 @@ for (const seed of sharedNumbers(accesses.length)) {
 
       for (const [what, { send, reads }] of Object.entries(clients)) {
         const sent = sendAll(send);
+        // The kernel may reset connections that overflow the queue of a port. A later one is answered when the queue is empty.
+        const last = wireRequest("HTTP/1.1", single.port, { method: "GET", target: "/livez" });
+        opened.push(last);
+        await last.finish().ended();
         for (const { request, route, name } of reads ? sent : []) {
           if (route.lasts) continue;
           const { status, end } = await request.ended();
