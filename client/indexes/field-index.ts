@@ -156,7 +156,7 @@ interface ClientDefinition extends IndexDefinition, UnfitFields {
   readonly check: FieldCheck | undefined;
   /** Undefined if writes store all fields as they are given. */
   readonly speller?: Speller | undefined;
-  /** The defaults that the schema gives these fields. */
+  /** The defaults that the schema or the kind gives these fields. */
   readonly defaults?: (() => Defaults) | undefined;
   readonly hidden?: HiddenDefaults | undefined;
 }
@@ -383,7 +383,10 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
           const hidden =
             (await this.#definition.hidden?.fieldsFor(this.#port, equalsOf(each))) ?? [];
           const index = { ...order, hidden, list: stored };
-          const array = defaultedArrayOf(index, equalsOf(each));
+          // The rows of objects have the prefix too, and a kind has no `finalFields` that would end the list of all keys.
+          const array = this.#definition.isOfObjects
+            ? undefined
+            : defaultedArrayOf(index, equalsOf(each));
           if (array !== undefined) await this.#listAllKeys(array, list);
           isStored &&= hidden.length === 0;
           lists.push(await (isStored ? stored(each) : entriesWithDefaults(each, index)));

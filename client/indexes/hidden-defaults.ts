@@ -1,6 +1,6 @@
 /**
  * A union, a pipe or a function may hide the default of an indexed field. The reads of the index must not miss a value that lacks
- * such a field, and must not reject a value in which the field is only optional.
+ * such a field, and must not reject a value in which the field is only optional. A kind of objects hides defaults too.
  *
  *   1. A field has a default if a branch of its union has one, or if a stored sample shows a value without the field.
  *   2. A read sends that default as unknown, so the nodes reject it if they meet a value without the field.
@@ -19,7 +19,12 @@ import { isConnective, keyField, queryLimits } from "../wire/query.ts";
 import type { Defaults, JsonObject, WireQuery } from "../wire/query.ts";
 import { pagesOf } from "../keys/listing.ts";
 import { sendQuery } from "../keys/send-query.ts";
-import { recencyOf, type CallOptions, type RecencyOptions } from "../requests/options.ts";
+import {
+  onlySignal,
+  recencyOf,
+  type CallOptions,
+  type RecencyOptions,
+} from "../requests/options.ts";
 import type { FieldValue } from "./field-types.ts";
 import { readWithDefaults } from "./index-defaults.ts";
 import type { IndexDefinition } from "./index-parameters.ts";
@@ -37,25 +42,44 @@ export interface DefaultSource {
   mayShow(field: string, json: unknown): boolean;
 }
 
-/** Whether a sample shows a default, by field. By the schema or the codec, because a program may make a store for each request. */
+/** Reads stored values as the program does. */
+export interface ValueReader {
+  /** The schema, the codec or the kind. It outlives a store, which a program may make for each request. */
+  readonly code: object;
+  read(entry: Pick<Entry, "key" | "value">, options: CallOptions): unknown;
+  /** Ends the message of the error for a value that lacks `field`. */
+  problemOf(field: string): string;
+}
+
+export const readerOfCodec = (codec: Codec<unknown>, { flat }: IndexDefinition): ValueReader => ({
+  code: jsonArgumentsOf(codec)?.schema ?? codec,
+  read: ({ value }) => attempt(() => codec.decode(value))?.value,
+  problemOf: (field) =>
+    `whose default a union, a pipe or a function hides from the index; call migrateAll(${JSON.stringify([field])}${flat ? ", { flat: true }" : ""}) on the store`,
+});
+
+/** The nodes take no defaults for an index with a field such as `KEY` or `OR`. */
+export const takesDefaults = (fields: readonly string[]): boolean =>
+  !fields.some((each) => each === keyField || isConnective(each));
+
+/** Whether a sample shows a default, by the code of the reader and by field. */
 const trialsByReader = new WeakMap<object, Map<string, boolean>>();
 
 /** Several samples, because the branches of a union may differ. */
 const samplesMax = 16;
 
 export class HiddenDefaults {
-  readonly #codec: Codec<unknown>;
+  readonly #reader: ValueReader;
   readonly #definition: IndexDefinition;
   readonly #source: () => DefaultSource;
   readonly #trials: Map<string, boolean>;
 
-  constructor(codec: Codec<unknown>, definition: IndexDefinition, source: () => DefaultSource) {
-    this.#codec = codec;
+  constructor(reader: ValueReader, definition: IndexDefinition, source: () => DefaultSource) {
+    this.#reader = reader;
     this.#definition = definition;
     this.#source = source;
-    const reader = jsonArgumentsOf(codec)?.schema ?? codec;
-    this.#trials = trialsByReader.get(reader) ?? new Map();
-    trialsByReader.set(reader, this.#trials);
+    this.#trials = trialsByReader.get(reader.code) ?? new Map();
+    trialsByReader.set(reader.code, this.#trials);
   }
 
   /** Returns `declared`, which sends the declared defaults, if the schema can hide no default that `equals` selects. */
@@ -86,8 +110,7 @@ export class HiddenDefaults {
 
   #doubted(equals: readonly FieldValue[]): string[] {
     const [{ fields }, source] = [this.#definition, this.#source()];
-    // The nodes take no defaults for an index with such a name.
-    if (fields.some((each) => each === keyField || isConnective(each))) return [];
+    if (!takesDefaults(fields)) return [];
     return fields.filter((field, at) => {
       const asked = equals[at] ?? null;
       return (
@@ -124,10 +147,7 @@ export class HiddenDefaults {
         // The first keys may all belong to a branch without the field.
         if (jsons.length === samplesMax && !jsons.some((json) => hasField(json, field)))
           jsons.push(...(await this.#having(field, port, recencyOf(options))));
-        trials.set(
-          field,
-          jsons.some((json) => this.#fillsIn(json, field)),
-        );
+        trials.set(field, await this.#fillsIn(jsons, field));
       }
     }
     return fields.filter((field) => isCertain(field) || trials.get(field) === true);
@@ -147,29 +167,31 @@ export class HiddenDefaults {
     }
   }
 
-  /** Whether a read shows the field if the sample lacks it, or lacks one of its parents. */
-  #fillsIn(sample: unknown, field: string): boolean {
+  /** Whether a read shows the field if a sample lacks it, or lacks one of its parents. */
+  async #fillsIn(samples: readonly unknown[], field: string): Promise<boolean> {
     const path = pathOf(field.replace(/\[\]$/, ""));
-    return path.some((_, at) => {
-      const json = JSON.stringify(without(sample, path.slice(0, at + 1)) ?? null);
-      return this.#shows(bytesOf(json), field);
-    });
+    for (const sample of samples)
+      for (const at of path.keys()) {
+        const value = bytesOf(JSON.stringify(without(sample, path.slice(0, at + 1)) ?? null));
+        if (await this.#shows({ key: this.#definition.prefix, value }, field, {})) return true;
+      }
+    return false;
   }
 
-  #shows(bytes: Uint8Array, field: string): boolean {
-    return hasField(attempt(() => this.#codec.decode(bytes))?.value, field);
+  async #shows(entry: Pick<Entry, "key" | "value">, field: string, call: CallOptions) {
+    return hasField(await this.#reader.read(entry, call), field);
   }
 
   async #checkOptional(field: string, query: WireQuery, port: RequestPort, read: RecencyOptions) {
-    const { prefix, flat } = this.#definition;
+    const { prefix } = this.#definition;
     let cursor: string | undefined;
     do {
       const page = await sendQuery(port.read, { prefix, query: { ...query, cursor } }, read);
       for (const { key, value } of page.rows.map(entryOfJson)) {
         const parts = [fieldAt(indexedJsonIn(value), field.replace(/\[\]$/, ""))].flat();
-        if (!parts.includes(undefined) || !this.#shows(value, field)) continue;
-        const advice = `call migrateAll(${JSON.stringify([field])}${flat ? ", { flat: true }" : ""}) on the store`;
-        const detail = `${key} lacks \`${field}\`, whose default a union, a pipe or a function hides from the index; ${advice}`;
+        if (!parts.includes(undefined)) continue;
+        if (!(await this.#shows({ key, value }, field, onlySignal(read)))) continue;
+        const detail = `${key} lacks \`${field}\`, ${this.#reader.problemOf(field)}`;
         throw new KvError("conflict", detail, { field: "unknownDefaults", key });
       }
       cursor = page.next;

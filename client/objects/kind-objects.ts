@@ -10,6 +10,7 @@
 import { itemListing, type ItemListing } from "../requests/item-listing.ts";
 import { FieldIndex } from "../indexes/field-index.ts";
 import type { FieldValues, IndexFields } from "../indexes/field-types.ts";
+import { HiddenDefaults, type ValueReader } from "../indexes/hidden-defaults.ts";
 import { indexDefinition, type IndexOptions } from "../indexes/index-parameters.ts";
 import { indexedAt, indexedJsonIn, type FieldCheck } from "../indexes/stored-fields.ts";
 import { checkListLimit, type Listing } from "../keys/listing.ts";
@@ -20,6 +21,7 @@ import {
   type CallOptions,
   type ListOptions,
 } from "../requests/options.ts";
+import { textOf } from "../values/bytes.ts";
 import type { Entry } from "../values/entry.ts";
 import { badArgument } from "../values/error.ts";
 import { compareAsNodes } from "../wire/key-order.ts";
@@ -43,6 +45,7 @@ import { migrateAll, type MigrateAllOptions, type MigrationCounts } from "./migr
 import { idProblem, kindNameProblem } from "./object-id.ts";
 import { deleteObject } from "./purge.ts";
 import { rowBounds } from "./row-listing.ts";
+import { stateDefaults } from "./state-defaults.ts";
 import { stateIn, type StateReader } from "./stored-state.ts";
 
 export interface ListedObject<S> {
@@ -148,7 +151,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     return migrateAll(migration, this.#entries(given), after);
   }
 
-  /** The index of the objects by fields of their stored states. After a change of `migrate` or `initial`, call `migrateAll`. */
+  /** The index of the objects by fields of their stored states. If `migrate` changes such a field, call `migrateAll`. */
   index<State, const Fields extends IndexFields<State>>(
     // With `S` in this signature, the objects would no longer be assignable to objects of a wider type.
     this: KindObjects<State>,
@@ -159,10 +162,9 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     const { unique } = checkOptions("objects.index", indexOptions);
     // The keys of rows, results and alarms have a further slash.
     const definition = indexDefinition(prefix, fields, { flat: true, unique });
-    const read = (entry: Entry, options: CallOptions) =>
-      stateIn(this.#reader, { key: entry.key, json: entry.text() }, (key) =>
-        this.#kv.get(key, options),
-      );
+    const read = ({ key, value }: Pick<Entry, "key" | "value">, options: CallOptions) =>
+      stateIn(this.#reader, { key, json: textOf(value) }, (other) => this.#kv.get(other, options));
+    const remedy = "when all processes have the new code, call objects(kind).migrateAll()";
     const check: FieldCheck = async (entry, options) => {
       const state = await read(entry, options);
       if (state === null) return null;
@@ -170,10 +172,19 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
       const field = definition.fields.find(
         (each) => indexedAt(state, each) !== indexedAt(stored, each),
       );
-      const remedy = "when all processes have the new code, call objects(kind).migrateAll()";
       return field === undefined ? null : { field, remedy };
     };
-    const checked = { ...definition, isOfObjects: true, check: this.#hasCode ? check : undefined };
+    const { kind } = this.#reader;
+    const source = stateDefaults(kind);
+    const problemOf = () => `so the index would miss it; ${remedy}`;
+    const reader: ValueReader = { code: kind, read, problemOf };
+    const checked = {
+      ...definition,
+      isOfObjects: true,
+      check: this.#hasCode ? check : undefined,
+      defaults: () => source.of(definition.fields, { hidden: [] }),
+      hidden: new HiddenDefaults(reader, definition, () => source),
+    };
     return new FieldIndex(this.#kv, checked, async (entry, options) => {
       const state = await read(entry, options);
       const id = entry.key.slice(prefix.length);
