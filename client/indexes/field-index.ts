@@ -156,7 +156,7 @@ interface ClientDefinition extends IndexDefinition, UnfitFields {
   readonly check: FieldCheck | undefined;
   /** Undefined if writes store all fields as they are given. */
   readonly speller?: Speller | undefined;
-  /** The defaults that the schema or the kind gives these fields. */
+  /** The defaults that the schema gives these fields. */
   readonly defaults?: (() => Defaults) | undefined;
   readonly hidden?: HiddenDefaults | undefined;
 }
@@ -380,20 +380,19 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
           list(this.#txListing({ ...selection, reverse: given.reverse }), limit);
         let isStored = !hasDefaults(order.defaults);
         for (const each of await this.#spelled(given)) {
-          const hidden =
+          const checked =
             (await this.#definition.hidden?.fieldsFor(this.#port, equalsOf(each))) ?? [];
+          // A kind has no `finalFields`, so lists of all states that could have a default would limit healthy programs for good.
+          const hidden = this.#definition.isOfObjects === true ? [] : checked;
           const index = { ...order, hidden, list: stored };
-          // The rows of objects have the prefix too, and a kind has no `finalFields` that would end the list of all keys.
-          const array = this.#definition.isOfObjects
-            ? undefined
-            : defaultedArrayOf(index, equalsOf(each));
+          const array = defaultedArrayOf(index, equalsOf(each));
           if (array !== undefined) await this.#listAllKeys(array, list);
           isStored &&= hidden.length === 0;
           lists.push(await (isStored ? stored(each) : entriesWithDefaults(each, index)));
-          // The lists cover the values that lack a field, so these checks hold until the commit.
+          // The lists of a store cover the values that lack a field, so its checks hold until the commit.
           if (array !== undefined)
             await checkStoredElements(array, this.#pages(given, { once: false }));
-          if (hidden.length > 0) await this.#checkHidden(each);
+          if (checked.length > 0) await this.#checkHidden(each);
         }
         const [only = [], other] = lists;
         if (other === undefined && isStored) return only;

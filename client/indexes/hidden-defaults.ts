@@ -58,10 +58,6 @@ export const readerOfCodec = (codec: Codec<unknown>, { flat }: IndexDefinition):
     `whose default a union, a pipe or a function hides from the index; call migrateAll(${JSON.stringify([field])}${flat ? ", { flat: true }" : ""}) on the store`,
 });
 
-/** The nodes take no defaults for an index with a field such as `KEY` or `OR`. */
-export const takesDefaults = (fields: readonly string[]): boolean =>
-  !fields.some((each) => each === keyField || isConnective(each));
-
 /** Whether a sample shows a default, by the code of the reader and by field. */
 const trialsByReader = new WeakMap<object, Map<string, boolean>>();
 
@@ -110,7 +106,8 @@ export class HiddenDefaults {
 
   #doubted(equals: readonly FieldValue[]): string[] {
     const [{ fields }, source] = [this.#definition, this.#source()];
-    if (!takesDefaults(fields)) return [];
+    // The nodes take no defaults for an index with such a name.
+    if (fields.some((each) => each === keyField || isConnective(each))) return [];
     return fields.filter((field, at) => {
       const asked = equals[at] ?? null;
       return (
@@ -187,10 +184,15 @@ export class HiddenDefaults {
     let cursor: string | undefined;
     do {
       const page = await sendQuery(port.read, { prefix, query: { ...query, cursor } }, read);
-      for (const { key, value } of page.rows.map(entryOfJson)) {
+      const lacking = page.rows.map(entryOfJson).filter(({ value }) => {
         const parts = [fieldAt(indexedJsonIn(value), field.replace(/\[\]$/, ""))].flat();
-        if (!parts.includes(undefined)) continue;
-        if (!(await this.#shows({ key, value }, field, onlySignal(read)))) continue;
+        return parts.includes(undefined);
+      });
+      const shown = await Promise.all(
+        lacking.map((it) => this.#shows(it, field, onlySignal(read))),
+      );
+      const key = lacking[shown.indexOf(true)]?.key;
+      if (key !== undefined) {
         const detail = `${key} lacks \`${field}\`, ${this.#reader.problemOf(field)}`;
         throw new KvError("conflict", detail, { field: "unknownDefaults", key });
       }

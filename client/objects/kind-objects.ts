@@ -175,15 +175,13 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
       return field === undefined ? null : { field, remedy };
     };
     const { kind } = this.#reader;
-    const source = stateDefaults(kind);
     const problemOf = () => `so the index would miss it; ${remedy}`;
     const reader: ValueReader = { code: kind, read, problemOf };
     const checked = {
       ...definition,
       isOfObjects: true,
       check: this.#hasCode ? check : undefined,
-      defaults: () => source.of(definition.fields, { hidden: [] }),
-      hidden: new HiddenDefaults(reader, definition, () => source),
+      hidden: new HiddenDefaults(reader, definition, () => stateDefaults(kind)),
     };
     return new FieldIndex(this.#kv, checked, async (entry, options) => {
       const state = await read(entry, options);

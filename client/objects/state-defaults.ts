@@ -1,13 +1,12 @@
 /**
- * A read shows the fields of `initial` that a stored state lacks (`stored-state.ts`), and the queries of an index follow the read.
+ * A read shows the fields of `initial` that a stored state lacks (`stored-state.ts`), and an index must not miss such a state.
  *
- * The nodes apply the default of a plain top-level field. All other defaults are hidden (`indexes/hidden-defaults.ts`), because
- * `migrate` may give another value, and a method may have deleted a nested field.
+ * The nodes cannot apply these defaults: `migrate` may give another value, a method may have deleted a nested field, and a newer
+ * state gets no default. So they all count as hidden (`indexes/hidden-defaults.ts`).
  */
 
-import { takesDefaults, type DefaultSource } from "../indexes/hidden-defaults.ts";
+import type { DefaultSource } from "../indexes/hidden-defaults.ts";
 import { fieldAt, hasField, indexedAt } from "../indexes/stored-fields.ts";
-import type { Defaults } from "../wire/query.ts";
 import type { Kind } from "./kind.ts";
 
 export function stateDefaults({
@@ -15,8 +14,6 @@ export function stateDefaults({
   version,
   migrate,
 }: Pick<Kind, "initial" | "version" | "migrate">): DefaultSource {
-  const isHidden = (field: string): boolean => migrate !== undefined || /\.|\[\]/.test(field);
-
   /** The places at which a read adds a missing part. Only a kind with a version adds nested fields. */
   function addedPaths(field: string): string[] {
     const names = field.replace(/\[\].*/, "").split(".");
@@ -25,15 +22,9 @@ export function stateDefaults({
   }
 
   return {
-    of(fields, { hidden }): Defaults {
-      const plain = fields.filter((field) => hasField(initial, field) && !isHidden(field));
-      const defaults = Object.fromEntries(plain.map((field) => [field, indexedAt(initial, field)]));
-      return {
-        ...(plain.length > 0 && takesDefaults(fields) && { defaults }),
-        ...(hidden.length > 0 && { unknownDefaults: [...new Set(hidden.flatMap(addedPaths))] }),
-      };
-    },
-    hidingOf: (field) => (hasField(initial, field) && isHidden(field) ? "default" : undefined),
+    of: (_, { hidden }) =>
+      hidden.length > 0 ? { unknownDefaults: [...new Set(hidden.flatMap(addedPaths))] } : {},
+    hidingOf: (field) => (hasField(initial, field) ? "default" : undefined),
     mayShow(field, json) {
       // To find a missing array, the nodes read all keys.
       if (field.includes("[]")) return (fieldAt(initial, field) as unknown[]).includes(json);

@@ -25,22 +25,29 @@ const migrating = object("task", initial, methods, { version: 2, migrate });
 
 const idsOf = (items: readonly { id: string }[]) => items.map(({ id }) => id);
 
-story("an index finds the default of a state that older code has written", async (kv) => {
+story("a state that older code writes after the index is not missed", async (kv) => {
   const index = kv.objects(task).index(["status"]);
   await index.create();
   await kv.object(older, "a").name();
   await kv.object(task, "b").name();
   await kv.object(task, "c").close();
   await kv.put("task/a/row", "{}");
-  const open = { equals: ["open"] } as const;
-  assert.equal(await allOf(index.keys(open)), ["a", "b"]);
-  assert.equal(await allOf(index.keys({ equals: [null as never] })), []);
-  assert.is(await index.count(open), 2);
-  assert.equal((await index.first(open))?.state, { ...initial, title: "old" });
-  assert.equal(idsOf(await kv.transact((tx) => tx.list(index, open))), ["a", "b"]);
+  assert.equal(await allOf(index.keys({ equals: ["shut"] })), ["c"]);
+  assert.is((await kvErrorOf(allOf(index.keys()))).key, "task/a");
+  await kv.object(task, "a").name();
+  assert.equal(await allOf(index.keys({ equals: ["open"] })), ["a", "b"]);
+});
+
+story("a newer state gets no default", async (kv) => {
+  const index = kv.objects(task).index(["status"]);
+  await index.create();
+  await kv.put("task/a", '["kv:version",2,{}]');
+  assert.equal(await allOf(index.keys({ equals: ["open"] })), []);
+  assert.equal(await allOf(index.keys({ equals: [null as never] })), ["a"]);
 });
 
 for (const [name, kind, field, value, stored] of [
+  ["a missing field", task, "status", "open", "{}"],
   ["a missing parent", task, "home.city", "Oslo", "{}"],
   ["a new nested field", versioned, "home.city", "Oslo", '{"home":{}}'],
   ["a missing array", task, "roles[]", "member", "{}"],
@@ -86,6 +93,17 @@ story("a transaction lists an array with a default among any number of keys", as
   await kv.object(task, "a").name();
   await Promise.all(Array.from({ length: 1_100 }, (_, at) => kv.put(`task/a/${at}`, "{}")));
   assert.equal(idsOf(await kv.transact((tx) => tx.list(index, { equals: ["member"] }))), ["a"]);
+});
+
+story("a transaction finds a nested field that most objects have deleted", async (kv) => {
+  const index = kv.objects(migrating).index(["home.city"]);
+  await index.create();
+  await kv.object(migrating, "a").name();
+  for (let at = 0; at < 1_100; at += 50)
+    await Promise.all(
+      Array.from({ length: 50 }, (_, id) => kv.object(migrating, `${at + id}`).leave()),
+    );
+  assert.equal(idsOf(await kv.transact((tx) => tx.list(index, { equals: ["Oslo"] }))), ["a"]);
 });
 
 story("a field with the name of an operator gets no default", async (kv) => {
