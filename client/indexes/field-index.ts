@@ -52,13 +52,7 @@ import type { Defaults } from "../wire/query.ts";
 import type { FieldValue, IndexSelection } from "./field-types.ts";
 import { firstLiveRow } from "./first-row.ts";
 import type { HiddenDefaults } from "./hidden-defaults.ts";
-import {
-  checkStoredElements,
-  defaultedArrayOf,
-  entriesWithDefaults,
-  hasDefaults,
-  readWithDefaults,
-} from "./index-defaults.ts";
+import { hasDefaults, readWithDefaults } from "./index-defaults.ts";
 import {
   checkDeletedQuery,
   checkedFlag,
@@ -67,7 +61,7 @@ import {
   fieldParameters,
 } from "./index-parameters.ts";
 import type { GivenSelection, IndexDefinition } from "./index-parameters.ts";
-import { mergedEntries, mergedPages, type MergeOrder } from "./merged-pages.ts";
+import { mergedPages, type MergeOrder } from "./merged-pages.ts";
 import { filterOfRepeats } from "./repeated-keys.ts";
 import type { Speller, UnfitFields } from "./spellings.ts";
 import {
@@ -77,6 +71,7 @@ import {
   indexedJsonIn,
   type FieldCheck,
 } from "./stored-fields.ts";
+import { entriesOfTx, equalsOf, type IndexInTx } from "./tx-entries.ts";
 
 export interface IndexStatus extends IndexDefinition {
   /** `incomplete`: a shard lacks the index, because `create` or `drop` was interrupted. Repeat either. */
@@ -138,7 +133,12 @@ export interface IndexListing<Item> extends ItemListing<Item> {
 export interface IndexPort extends RequestPort {
   readonly keys: Pick<KeyCalls, "list" | "count" | "get" | "txn" | "query">;
   readonly timeoutMs: number;
+  /** See `Connections.origin`. */
+  readonly origin: object;
 }
+
+/** Returns a `read` that rejects if a page of the index may differ from the values that the program reads. */
+export type PageCheck = (port: IndexPort, read: RequestPort["read"]) => RequestPort["read"];
 
 /** The port of each client. It is no member of the client, because programs could then depend on it. */
 export const indexPorts: WeakMap<object, IndexPort> = new WeakMap();
@@ -159,6 +159,10 @@ interface ClientDefinition extends IndexDefinition, UnfitFields {
   /** The defaults that the schema gives these fields. */
   readonly defaults?: (() => Defaults) | undefined;
   readonly hidden?: HiddenDefaults | undefined;
+  /** Only for a kind with `migrate`. */
+  readonly migration?: PageCheck | undefined;
+  /** The fields that `migrate` may change. */
+  readonly migrated?: readonly string[];
 }
 
 /** Null leaves the entry out. */
@@ -335,8 +339,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     const counts: number[] = [];
     for (const each of this.#definition.speller ? await this.#spelled(given) : [given])
       counts.push(await this.#port.keys.count(this.#keyRead(each), this.#source(each)));
-    const hasArray = this.#definition.fields.some((field) => field.includes("[]"));
-    if (!hasArray || counts.filter(Boolean).length < 2) return counts.reduce((a, b) => a + b);
+    if (!this.#hasArray || counts.filter(Boolean).length < 2) return counts.reduce((a, b) => a + b);
     // An array may have several spellings, and its key counts once.
     let count = 0;
     for await (const { rows } of this.#pages(given, { once: false })) count += rows.length;
@@ -373,57 +376,34 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
       ...this.#txListing(given),
       txn: this.#port.keys.txn(plainView),
       itemOf: (entry) => this.#view(entry, {}),
-      entries: async (list) => {
-        const lists: Entry[][] = [];
-        const order = this.#orderOf(given);
-        const stored = (selection: GivenSelection, limit?: number) =>
-          list(this.#txListing({ ...selection, reverse: given.reverse }), limit);
-        let isStored = !hasDefaults(order.defaults);
-        for (const each of await this.#spelled(given)) {
-          const checked =
-            (await this.#definition.hidden?.fieldsFor(this.#port, equalsOf(each))) ?? [];
-          // A kind has no `finalFields`, so lists of all states that could have a default would limit healthy programs for good.
-          const hidden = this.#definition.isOfObjects === true ? [] : checked;
-          const index = { ...order, hidden, list: stored };
-          const array = defaultedArrayOf(index, equalsOf(each));
-          if (array !== undefined) await this.#listAllKeys(array, list);
-          isStored &&= hidden.length === 0;
-          lists.push(await (isStored ? stored(each) : entriesWithDefaults(each, index)));
-          // The lists of a store cover the values that lack a field, so its checks hold until the commit.
-          if (array !== undefined)
-            await checkStoredElements(array, this.#pages(given, { once: false }));
-          if (checked.length > 0) await this.#checkHidden(each);
-        }
-        const [only = [], other] = lists;
-        if (other === undefined && isStored) return only;
-        return mergedEntries(lists, order).slice(0, given.limit);
-      },
+      entries: async (list) => entriesOfTx(await this.#inTx(given), list),
     };
   }
 
-  /** Old code may write a value without the array during a transaction. Only a list of all keys notices that. */
-  async #listAllKeys(array: string, list: (listing: TxListing, limit: number) => Promise<unknown>) {
-    const { prefix } = this.#definition;
+  async #inTx(given: GivenQuery): Promise<IndexInTx> {
+    const { prefix, hidden, migrated = [], isOfObjects = false } = this.#definition;
     const pages: TxListing["pages"] = (limit, call) =>
       this.#port.keys.list({ prefix, limit, ...call });
-    try {
-      await list({ prefix, selection: {}, pages }, Infinity);
-    } catch (error) {
-      if (!KvError.is(error, "too_large")) throw error;
-      const advice = `call migrateAll(${JSON.stringify([array])}), and then declare the field in json(schema, { finalFields })`;
-      const detail = `no index has the default of \`${array}\`, and the store has too many keys for a transaction; ${advice}`;
-      throw new KvError("too_large", detail, { cause: error });
-    }
+    return {
+      isOfObjects,
+      migrated,
+      order: this.#orderOf(given),
+      spellings: await this.#spelled(given),
+      hiddenFor: (equals) => hidden?.fieldsFor(this.#port, equals),
+      checkOptional: (field, entries) => hidden?.checkOptional(field, entries, {}),
+      listingOf: (selection) => this.#txListing({ ...selection, reverse: given.reverse }),
+      // An index without an array has an entry for each value, and none for the rows of objects.
+      listingOfAll: () => (this.#hasArray ? { prefix, selection: {}, pages } : this.#txListing({})),
+      pages: () => this.#pages(given, { once: false }),
+    };
   }
 
-  /** No condition can name a hidden default. A read outside of the transaction rejects if the result depends on one. */
-  async #checkHidden(query: GivenQuery): Promise<void> {
-    const options = { ...this.#pageOptions(query), keysOnly: true };
-    for await (const _ of this.#port.keys.list(options, this.#source(query)));
+  get #hasArray(): boolean {
+    return this.#definition.fields.some((field) => field.includes("[]"));
   }
 
   #txListing(given: GivenQuery): TxListing {
-    const source = this.#storedSource(given);
+    const source = this.#withMigration(this.#storedSource(given));
     const page = this.#pageOptions(given);
     return {
       prefix: this.#definition.prefix,
@@ -522,7 +502,14 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     const declared = hasDefaults(defaults) ? readWithDefaults(read, defaults) : read;
     const checked =
       this.#definition.hidden?.readOf(this.#port, declared, equalsOf(query)) ?? declared;
-    return checked === read ? source : { ...source, read: checked };
+    return this.#withMigration(checked === read ? source : { ...source, read: checked });
+  }
+
+  #withMigration(source: ListSource): ListSource {
+    const { migration, migrated = [] } = this.#definition;
+    if (migration === undefined) return source;
+    const isAsStored = source.read === undefined && migrated.length === 0;
+    return { ...source, read: migration(this.#port, source.read ?? this.#port.read), isAsStored };
   }
 
   /** Selects by the stored values, in which a missing field is null. */
@@ -573,8 +560,6 @@ function throwIfBlocked(
 }
 
 type GivenQuery = GivenSelection & IndexListOptions;
-
-const equalsOf = ({ equals = [] }: GivenQuery) => equals as readonly FieldValue[];
 
 /** The program may change its query as soon as a call returns. Throws `bad_request` if the selection is invalid. */
 function queryAtCall(query: GivenQuery): GivenQuery {

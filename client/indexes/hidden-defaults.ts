@@ -92,7 +92,7 @@ export class HiddenDefaults {
       } catch (error) {
         if (!KvError.is(error, "conflict") || error.field !== "unknownDefaults") throw error;
         for (const field of hidden)
-          await this.#checkOptional(field, this.#lacking(field, equals), port, recencyOf(options));
+          await this.#checkMatches(field, this.#lacking(field, equals), port, recencyOf(options));
         isChecked = true;
         return declared(request, options);
       }
@@ -179,25 +179,27 @@ export class HiddenDefaults {
     return hasField(await this.#reader.read(entry, call), field);
   }
 
-  async #checkOptional(field: string, query: WireQuery, port: RequestPort, read: RecencyOptions) {
+  async #checkMatches(field: string, query: WireQuery, port: RequestPort, read: RecencyOptions) {
     const { prefix } = this.#definition;
     let cursor: string | undefined;
     do {
       const page = await sendQuery(port.read, { prefix, query: { ...query, cursor } }, read);
-      const lacking = page.rows.map(entryOfJson).filter(({ value }) => {
-        const parts = [fieldAt(indexedJsonIn(value), field.replace(/\[\]$/, ""))].flat();
-        return parts.includes(undefined);
-      });
-      const shown = await Promise.all(
-        lacking.map((it) => this.#shows(it, field, onlySignal(read))),
-      );
-      const key = lacking[shown.indexOf(true)]?.key;
-      if (key !== undefined) {
-        const detail = `${key} lacks \`${field}\`, ${this.#reader.problemOf(field)}`;
-        throw new KvError("conflict", detail, { field: "unknownDefaults", key });
-      }
+      await this.checkOptional(field, page.rows.map(entryOfJson), onlySignal(read));
       cursor = page.next;
     } while (cursor !== undefined);
+  }
+
+  /** Rejects with `conflict` if a read shows the field in a value that lacks it. */
+  async checkOptional(field: string, entries: readonly Entry[], call: CallOptions): Promise<void> {
+    const lacking = entries.filter(({ value }) => {
+      const parts = [fieldAt(indexedJsonIn(value), field.replace(/\[\]$/, ""))].flat();
+      return parts.includes(undefined);
+    });
+    const shown = await Promise.all(lacking.map((it) => this.#shows(it, field, call)));
+    const key = lacking[shown.indexOf(true)]?.key;
+    if (key === undefined) return;
+    const detail = `${key} lacks \`${field}\`, ${this.#reader.problemOf(field)}`;
+    throw new KvError("conflict", detail, { field: "unknownDefaults", key });
   }
 
   #entries(port: RequestPort, options: CallOptions & { readonly limit?: number }) {

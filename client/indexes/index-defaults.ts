@@ -95,7 +95,7 @@ export async function checkStoredElements(
     }
 }
 
-interface TxQuery extends GivenSelection {
+export interface TxQuery extends GivenSelection {
   readonly reverse?: boolean | undefined;
   readonly limit?: number | undefined;
 }

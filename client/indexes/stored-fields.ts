@@ -6,11 +6,12 @@
 import type { Page, PageOptions } from "../keys/listing.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { attempt } from "../values/attempt.ts";
+import type { JsonOptions } from "../values/codec.ts";
 import { entryOfJson, type Entry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
 import { contentOf, hasFields, partOf } from "../values/parts.ts";
 import { parseJsonText } from "../wire/json-names.ts";
-import type { Defaults } from "../wire/query.ts";
+import { keyField, type Defaults } from "../wire/query.ts";
 import type { FieldValue } from "./field-types.ts";
 import type { IndexDefinition } from "./index-parameters.ts";
 
@@ -50,6 +51,15 @@ export async function firstMismatch(
     return new KvError("conflict", detail, { field: "fields", key: entry.key });
   }
   return null;
+}
+
+/** Whether the field has no older forms, because it is the key, or because `finalFields` has it or one of its parents. */
+export function isFinal({ finalFields }: Pick<JsonOptions, "finalFields">, field: string): boolean {
+  const dotted = (name: string): string => `${name.replaceAll("[]", "")}.`;
+  return (
+    field === keyField ||
+    finalFields?.some((each) => dotted(field).startsWith(dotted(each))) === true
+  );
 }
 
 /** Like the nodes, it ignores a byte order mark. */

@@ -12,7 +12,7 @@ import { FieldIndex } from "../indexes/field-index.ts";
 import type { FieldValues, IndexFields } from "../indexes/field-types.ts";
 import { HiddenDefaults, type ValueReader } from "../indexes/hidden-defaults.ts";
 import { indexDefinition, type IndexOptions } from "../indexes/index-parameters.ts";
-import { indexedAt, indexedJsonIn, type FieldCheck } from "../indexes/stored-fields.ts";
+import { indexedAt, indexedJsonIn, isFinal } from "../indexes/stored-fields.ts";
 import { checkListLimit, type Listing } from "../keys/listing.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import {
@@ -42,6 +42,7 @@ import {
 import { discardCall } from "./discard.ts";
 import type { Kind, RowsOptions } from "./kind.ts";
 import { migrateAll, type MigrateAllOptions, type MigrationCounts } from "./migrate-all.ts";
+import { migrationCheck } from "./migrated-fields.ts";
 import { idProblem, kindNameProblem } from "./object-id.ts";
 import { deleteObject } from "./purge.ts";
 import { rowBounds } from "./row-listing.ts";
@@ -151,7 +152,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     return migrateAll(migration, this.#entries(given), after);
   }
 
-  /** The index of the objects by fields of their stored states. If `migrate` changes such a field, call `migrateAll`. */
+  /** The index of the objects by fields of their stored states. If `migrate` changes such a field, reads reject until `migrateAll`. */
   index<State, const Fields extends IndexFields<State>>(
     // With `S` in this signature, the objects would no longer be assignable to objects of a wider type.
     this: KindObjects<State>,
@@ -165,7 +166,7 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     const read = ({ key, value }: Pick<Entry, "key" | "value">, options: CallOptions) =>
       stateIn(this.#reader, { key, json: textOf(value) }, (other) => this.#kv.get(other, options));
     const remedy = "when all processes have the new code, call objects(kind).migrateAll()";
-    const check: FieldCheck = async (entry, options) => {
+    const check = async (entry: Entry, options: CallOptions = {}) => {
       const state = await read(entry, options);
       if (state === null) return null;
       const stored = indexedJsonIn(entry.value);
@@ -182,6 +183,14 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
       isOfObjects: true,
       check: this.#hasCode ? check : undefined,
       hidden: new HiddenDefaults(reader, definition, () => stateDefaults(kind)),
+      ...(kind.migrate && {
+        migration: migrationCheck({
+          kind,
+          definition,
+          mismatchOf: (entry) => check(entry),
+        }),
+        migrated: definition.fields.filter((field) => !isFinal(kind, field)),
+      }),
     };
     return new FieldIndex(this.#kv, checked, async (entry, options) => {
       const state = await read(entry, options);

@@ -1,19 +1,19 @@
 /**
  * A read shows the fields of `initial` that a stored state lacks (`stored-state.ts`), and an index must not miss such a state.
  *
- * The nodes cannot apply these defaults: `migrate` may give another value, a method may have deleted a nested field, and a newer
- * state gets no default. So they all count as hidden (`indexes/hidden-defaults.ts`).
+ * The nodes cannot apply these defaults: a method may have deleted a nested field, and a newer state gets no default. So they all
+ * count as hidden (`indexes/hidden-defaults.ts`). `migrated-fields.ts` checks the values of `migrate`.
  */
 
 import type { DefaultSource } from "../indexes/hidden-defaults.ts";
-import { fieldAt, hasField, indexedAt } from "../indexes/stored-fields.ts";
+import { fieldAt, hasField, indexedAt, isFinal } from "../indexes/stored-fields.ts";
 import type { Kind } from "./kind.ts";
 
-export function stateDefaults({
-  initial,
-  version,
-  migrate,
-}: Pick<Kind, "initial" | "version" | "migrate">): DefaultSource {
+export function stateDefaults(
+  kind: Pick<Kind, "initial" | "version" | "finalFields">,
+): DefaultSource {
+  const { initial, version } = kind;
+
   /** The places at which a read adds a missing part. Only a kind with a version adds nested fields. */
   function addedPaths(field: string): string[] {
     const names = field.replace(/\[\].*/, "").split(".");
@@ -24,11 +24,12 @@ export function stateDefaults({
   return {
     of: (_, { hidden }) =>
       hidden.length > 0 ? { unknownDefaults: [...new Set(hidden.flatMap(addedPaths))] } : {},
-    hidingOf: (field) => (hasField(initial, field) ? "default" : undefined),
+    hidingOf: (field) =>
+      hasField(initial, field) && !isFinal(kind, field) ? "default" : undefined,
     mayShow(field, json) {
       // To find a missing array, the nodes read all keys.
       if (field.includes("[]")) return (fieldAt(initial, field) as unknown[]).includes(json);
-      return migrate !== undefined || indexedAt(initial, field) === json;
+      return indexedAt(initial, field) === json;
     },
   };
 }

@@ -25,7 +25,10 @@ import type { Kind } from "./kind.ts";
 import type { ObjectGuard } from "./object-host.ts";
 import { checkedValue, notAState, parsedValue } from "./object-values.ts";
 
-type StateKind = Pick<Kind, "name" | "initial" | "version" | "migrate" | "restoreDefaults">;
+type StateKind = Pick<
+  Kind,
+  "name" | "initial" | "version" | "migrate" | "restoreDefaults" | "finalFields"
+>;
 type Fields = Record<string, unknown>;
 type IsDeleted = (path: FieldPath) => boolean;
 

@@ -9,19 +9,9 @@ import { partsOfSchema } from "../values/schema-parts.ts";
 import { stepsOfSchema, type Change } from "../values/schema-steps.ts";
 import { isSchema, type StandardSchema } from "../values/schema.ts";
 import { folderOf, isNormalForm, type Folding } from "../wire/foldings.ts";
-import { keyField } from "../wire/query.ts";
 
 /** The foldings, if a read changes nothing else apart from defaults and coercions. `function` is any change that has no inverse. */
 export type FieldChange = readonly Folding[] | "codec" | "function";
-
-/** Whether the field has no older forms, because it is the key, or because `finalFields` has it or one of its parents. */
-export function isFinal({ finalFields }: Codec<unknown>, field: string): boolean {
-  const dotted = (name: string): string => `${name.replaceAll("[]", "")}.`;
-  return (
-    field === keyField ||
-    finalFields?.some((each) => dotted(field).startsWith(dotted(each))) === true
-  );
-}
 
 /** One way through the unions of a schema. */
 interface Way {

@@ -14,7 +14,7 @@ import { isDateText } from "../values/respelling.ts";
 import { partsOfSchema } from "../values/schema-parts.ts";
 import { isSchema, type StandardSchema } from "../values/schema.ts";
 import type { Defaults } from "../wire/query.ts";
-import { isFinal } from "./field-changes.ts";
+import { isFinal } from "../indexes/stored-fields.ts";
 
 /** The parent of the field cannot be inspected. */
 const opaque = Symbol("opaque");

@@ -15,7 +15,7 @@
 
 import { indexPortOf } from "../indexes/field-index.ts";
 import { pathOf, probesOf } from "../indexes/spellings.ts";
-import { hasField } from "../indexes/stored-fields.ts";
+import { hasField, isFinal } from "../indexes/stored-fields.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import { recencyOf, type RecencyOptions } from "../requests/options.ts";
 import { attempt } from "../values/attempt.ts";
@@ -38,7 +38,7 @@ import type {
   WireQuery,
 } from "../wire/query.ts";
 import { checkedFilter, type FieldTest } from "./checked-filter.ts";
-import { changeOf, isFinal } from "./field-changes.ts";
+import { changeOf } from "./field-changes.ts";
 import { FieldDefaults, fieldsMax } from "./field-defaults.ts";
 import { comparedField, FieldFit } from "./field-fit.ts";
 import { FieldForm, formError, oneWayError } from "./field-forms.ts";

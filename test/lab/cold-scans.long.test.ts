@@ -73,6 +73,7 @@ const scansOf: Record<string, Read[]> = {
   getJobSteps: [ask("/v1/jobs/long/steps?id=a")],
   series: [ask("/v1/series?names&limit=1000")],
   indexRows: ["", "&count"].map((shape) => ask(`/v1/indexes/rows?prefix=i/&fields=a${shape}`)),
+  olderStates: [ask("/v1/indexes/older-states?prefix=i/&version=2&since=0")],
   readStream: [ask("/v1/stream/log")],
   listStreams: [ask("/v1/streams?limit=1000")],
   listAppends: [ask("/v1/streams/appends?name=log")],

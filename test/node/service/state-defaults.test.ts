@@ -87,24 +87,41 @@ story("a field that a read does not show rejects nothing", async (kv) => {
   }
 });
 
-story("a transaction lists an array with a default among any number of keys", async (kv) => {
-  const index = kv.objects(task).index(["roles[]"]);
-  await index.create();
-  await kv.object(task, "a").name();
-  await Promise.all(Array.from({ length: 1_100 }, (_, at) => kv.put(`task/a/${at}`, "{}")));
-  assert.equal(idsOf(await kv.transact((tx) => tx.list(index, { equals: ["member"] }))), ["a"]);
-});
+for (const [field, value] of [
+  ["status", "open"],
+  ["roles[]", "member"],
+] as const) {
+  story(`a transaction notices a state without \`${field}\` before its commit`, async (kv, lab) => {
+    const index = kv.objects(task).index([field]);
+    await index.create();
+    let runs = 0;
+    const closing = kv.transact(async (tx) => {
+      const found = await tx.list(index, { equals: [value] } as never);
+      if (found.length === 0) tx.do({ op: "put", key: "empty", value: "" });
+      if (runs++ === 0) await lab.leader.kv.put("task/a", "{}");
+    });
+    assert.equal([(await kvErrorOf(closing)).key, await kv.get("empty")], ["task/a", undefined]);
+  });
+}
 
-story("a transaction finds a nested field that most objects have deleted", async (kv) => {
-  const index = kv.objects(migrating).index(["home.city"]);
-  await index.create();
-  await kv.object(migrating, "a").name();
-  for (let at = 0; at < 1_100; at += 50)
-    await Promise.all(
-      Array.from({ length: 50 }, (_, id) => kv.object(migrating, `${at + id}`).leave()),
-    );
-  assert.equal(idsOf(await kv.transact((tx) => tx.list(index, { equals: ["Oslo"] }))), ["a"]);
-});
+for (const [name, field, value, write] of [
+  ["an array", "roles[]", "member", (kv, at) => kv.put(`task/a/${at}`, "{}")],
+  ["a deleted field", "home.city", "Oslo", (kv, at) => kv.object(versioned, `${at}`).leave()],
+] satisfies [string, string, string, (kv: Client, at: number) => unknown][]) {
+  story(`a transaction over ${name} in many keys needs \`finalFields\``, async (kv, lab) => {
+    const list = (kind: typeof task) => {
+      const index = kv.objects(kind).index([field as "status"]);
+      return index.create().then(() => kv.transact((tx) => tx.list(index, { equals: [value] })));
+    };
+    await kv.object(versioned, "a").name();
+    for (let at = 0; at < 1_100; at += 50) await lab.times(50, async (id) => write(kv, at + id));
+    const { code, message } = await kvErrorOf(list(versioned));
+    assert.is(code, "too_large");
+    assert.match(message, `finalFields: ["${field}"]`);
+    const final = object("task", initial, methods, { version: 1, finalFields: [field] });
+    assert.equal(idsOf(await list(final)), ["a"]);
+  });
+}
 
 story("a field with the name of an operator gets no default", async (kv) => {
   const index = kv.objects(object("gate", { OR: true }, {})).index(["OR"]);

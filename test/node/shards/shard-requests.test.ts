@@ -148,6 +148,7 @@ const ofShardOne: Record<string, readonly [request: string, body?: Body]> = {
   createIndex: ["PUT /v1/indexes?prefix=cart/ada/&fields=a"],
   indexes: ["GET /v1/indexes?prefix=cart/ada/"],
   indexRows: ["GET /v1/indexes/rows?prefix=cart/ada/&fields=a"],
+  olderStates: ["GET /v1/indexes/older-states?prefix=cart/ada/&version=2&since=0"],
   query: ["POST /v1/query?prefix=cart/ada/", { where: { a: 1 } }],
   deleteIndex: ["DELETE /v1/indexes?prefix=cart/ada/&fields=a"],
   createStream: ["PUT /v1/stream/cart/ada", ["a"]],

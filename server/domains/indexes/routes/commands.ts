@@ -40,6 +40,7 @@ import {
 } from "./fields.ts";
 import { blockedAdvice, definitionText, progressText, stateText } from "../store/index-text.ts";
 import { queryDeclarations } from "./find-command.ts";
+import { listOlderStates } from "./older-states-operation.ts";
 import { createIndex, deleteIndex, findRows, listIndexes } from "./operations.ts";
 import { fieldTextLengthMax, type FieldValue } from "../state/field-index.ts";
 
@@ -312,6 +313,7 @@ export const indexDeclarations: readonly Declaration[] = [
   createIndex,
   deleteIndex,
   findRows,
+  listOlderStates,
   createCommand,
   listCommand,
   deleteCommand,

@@ -25,6 +25,7 @@ import type {
   RowSelection,
 } from "../../../store/options.ts";
 import type { CountAnswer, ListAnswer } from "../../../store/store.ts";
+import type { OlderStatesPage, OlderStatesQuery } from "./older-states.ts";
 
 export const indexStatusSchema = namedObject("IndexStatus", {
   prefix: v.string(),
@@ -97,4 +98,8 @@ export interface IndexPort {
   count(query: IndexQuery, options: IndexCountOptions): Promise<CountAnswer>;
   /** Chooses an index itself, or scans the keys. */
   query(query: PrefixQuery, options: ReadOptions): Promise<Result<ReadMeta & Found>>;
+  olderStates(
+    query: OlderStatesQuery,
+    options: ReadOptions,
+  ): Promise<Result<ReadMeta & OlderStatesPage>>;
 }

@@ -58,6 +58,7 @@ export const port: PortDeclaration<"indexes"> = {
     },
     count: { effect: "read", needs: onIndex, onShard: readOnShard },
     query: { effect: "read", needs: onIndex, onShard: readOnShard, listsValues: () => true },
+    olderStates: { effect: "read", needs: onIndex, onShard: readOnShard, listsValues: () => true },
   },
   forCaller: (indexes, { token }) => ({
     async list(prefix, options) {

@@ -58,6 +58,7 @@ import { findMatches } from "../queries/replica-queries.ts";
 import type { ScanAccess } from "../queries/scan.ts";
 import { TypeAudits } from "../queries/type-audits.ts";
 import { blockedAdvice, definitionText, limitTexts, progressText } from "./index-text.ts";
+import { OlderStates, type OlderStatesQuery } from "./older-states.ts";
 import { foreignPlace, placePrefixOf, placesIn } from "./places.ts";
 
 export interface ReplicaIndexesOptions
@@ -129,10 +130,12 @@ export const compareDefinitions = (a: FieldIndexDefinition, b: FieldIndexDefinit
 export class ReplicaIndexes implements IndexPort {
   readonly #options: ReplicaIndexesOptions;
   readonly #audits: TypeAudits;
+  readonly #olderStates: OlderStates;
 
   constructor(options: ReplicaIndexesOptions) {
     this.#options = options;
     this.#audits = new TypeAudits(options);
+    this.#olderStates = new OlderStates(options);
   }
 
   async create(definition: FieldIndexDefinition, options: OnceOptions = {}) {
@@ -272,6 +275,13 @@ export class ReplicaIndexes implements IndexPort {
       if (later.indexes.some(({ id }) => id === index.id)) return { ...found, ...first.meta };
       seen = later;
     }
+  }
+
+  async olderStates(query: OlderStatesQuery, options: ReadOptions) {
+    const seen = await this.#get(indexListKey, options);
+    if (!seen.ok) return seen;
+    const page = await this.#olderStates.list(query, seen.revision);
+    return page.ok ? { ...page, ...seen.meta } : page;
   }
 
   async #whileReady<Found extends ReadMeta & Seen & { readonly ok: true }>(

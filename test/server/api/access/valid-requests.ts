@@ -123,6 +123,7 @@ const requests: Readonly<Record<string, ValidRequest>> = {
   createIndex: { right: admin, query: `${prefix}&fields=new` },
   deleteIndex: { right: admin, query: `${prefix}&fields=new` },
   indexRows: { right: reads, query: `${prefix}&fields=a` },
+  olderStates: { right: reads, query: `${prefix}&version=2&since=0` },
   query: { right: reads, query: prefix, body: { where: { a: 1 } } },
   denoMetadata: { right: null, body: { supportedVersions: [3] } },
   namedDenoMetadata: { right: null, body: { supportedVersions: [3] } },

@@ -1,0 +1,269 @@
+/** An index of objects, and the states of older versions whose indexed fields `migrate` changes. */
+
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import type { Client } from "../../../client/client.ts";
+import { indexPortOf } from "../../../client/indexes/field-index.ts";
+import { object } from "../../../client/objects/object.ts";
+import type { Tx } from "../../../client/keys/tx.ts";
+import { simulate, type Lab, type SimulateOptions } from "../../../lab/simulate.ts";
+import { kvErrorOf } from "../../client/errors.ts";
+import { allOf } from "../../client/store.ts";
+
+const story = (
+  name: string,
+  run: (kv: Client, lab: Lab) => Promise<void>,
+  options: SimulateOptions = {},
+): void =>
+  test(name, () => simulate({ nodes: 1, seeds: 1, ...options }, (lab) => run(lab.kv, lab)));
+
+let migrations = 0;
+const initial = { owner: null as string | null, tags: [] as string[], status: "open" };
+function migrate({ user, ...state }: Partial<typeof initial> & { user?: string }) {
+  migrations++;
+  return {
+    ...state,
+    owner: (user ?? state.owner)?.toLowerCase() ?? null,
+    tags: user ? [user] : [],
+  };
+}
+const task = object("task", initial, {}, { version: 2, migrate });
+const finalTask = object("task", initial, {}, { version: 2, migrate, finalFields: ["owner"] });
+
+const ada = { equals: ["ada"] } as const;
+const putOld = (kv: Client, id: string | number, state: object) =>
+  kv.put(`task/${id}`, JSON.stringify({ status: "open", ...state }));
+const putMany = (kv: Client, lab: Lab, count: number, state: object) =>
+  lab.times(count, (at) => putOld(kv, at, state));
+
+async function byOwner(kv: Client, kind = task) {
+  const index = kv.objects(kind).index(["owner"]);
+  await index.create();
+  return index;
+}
+
+/** Returns the paths of the later reads of indexes. `afterPage` runs before the client gets the next page of an index. */
+function watchReads(kv: Client, afterPage?: () => Promise<unknown>): string[] {
+  const port = indexPortOf(kv);
+  const [{ read }, paths] = [port, [] as string[]];
+  let pending = afterPage;
+  const watched: typeof read = async (request, options) => {
+    const path = request.path.replace(/\?.*/, "");
+    paths.push(path);
+    const reply = await read(request, options);
+    const act = path.endsWith("/rows") ? pending : undefined;
+    if (act !== undefined) pending = undefined;
+    await act?.();
+    return reply;
+  };
+  Object.assign(port, { read: watched });
+  return paths;
+}
+
+for (const [name, field, stored] of [
+  ["a field that `migrate` fills in", "owner", { user: "ada" }],
+  ["a value that `migrate` converts", "owner", { owner: "ADA" }],
+  ["an array that `migrate` fills in", "tags[]", { user: "ada" }],
+] as const) {
+  story(`${name} rejects each read, until it is stored`, async (kv) => {
+    const index = kv.objects(task).index([field]);
+    await index.create();
+    assert.is(await index.count(ada), 0);
+    await putOld(kv, "a", stored);
+    for (const read of [
+      () => allOf(index.list(ada)),
+      () => allOf(index.keys({ ...ada, level: "local" })),
+      () => index.first(ada),
+      () => index.count(ada),
+      () => kv.transact((tx) => tx.list(index, ada)),
+      () => kv.transact(() => index.count(ada)),
+    ]) {
+      const { code, key, message } = await kvErrorOf(read());
+      assert.equal([code, key], ["conflict", "task/a"]);
+      assert.match(message, "objects(kind).migrateAll()");
+    }
+    await kv.objects(task).migrateAll();
+    assert.equal(await allOf(index.keys(ada)), ["a"]);
+  });
+}
+
+story("a kind whose `migrate` keeps the field compares each state once", async (kv, lab) => {
+  const index = await byOwner(kv);
+  await putMany(kv, lab, 2_100, { owner: "ada" });
+  await kv.put("task/1/row", '{"user":"bob"}');
+  await kv.put("task/current", '["kv:version",2,{"owner":"ADA"}]');
+  await kv.put("task/newer", '["kv:version",10,{"owner":"ADA"}]');
+  await kv.put("task/gone", '"kv:deleting"');
+  migrations = 0;
+  const counts = await lab.times(20, () => kv.objects(task).index(["owner"]).count(ada));
+  assert.equal([new Set(counts), migrations], [new Set([2_100]), 2_100]);
+  await putOld(kv, "late", { owner: "ada" });
+  const paths = watchReads(kv);
+  assert.equal([await index.count(ada), migrations], [2_101, 2_101]);
+  assert.equal(paths, ["/v1/indexes/rows", "/v1/indexes/older-states"]);
+});
+
+story("after a migration, only the first client makes the node scan", async (kv, lab) => {
+  await byOwner(kv);
+  await putMany(kv, lab, 2_100, { user: "ada" });
+  await kv.objects(task).migrateAll();
+  const paths = watchReads(kv);
+  for (const expected of [3, 1]) {
+    await kv
+      .objects({ ...task })
+      .index(["owner"])
+      .first(ada);
+    assert.is(paths.splice(0).filter((path) => path.endsWith("older-states")).length, expected);
+  }
+  await putOld(kv, 0, { user: "bob" });
+  const fresh = kv.objects({ ...task }).index(["owner"]);
+  assert.is((await kvErrorOf(fresh.first(ada))).key, "task/0");
+});
+
+for (const hasRead of [false, true]) {
+  const read = hasRead ? "a later read" : "the first read";
+  story(`${read} does not miss a state that is migrated during it`, async (kv) => {
+    const index = await byOwner(kv);
+    if (hasRead) await index.count();
+    await putOld(kv, "a", { user: "ada" });
+    watchReads(kv, () => kv.objects(task).migrateAll());
+    assert.equal(await allOf(index.keys(ada)), ["a"]);
+  });
+}
+
+story("a state is found after more writes than the node keeps", async (kv, lab) => {
+  const index = await byOwner(kv);
+  await index.count();
+  await putOld(kv, "a", { user: "ada" });
+  await putMany(kv, lab, 12, { text: "x".repeat(500_000) });
+  assert.is((await kvErrorOf(index.count(ada))).key, "task/a");
+});
+
+story("a `migrate` that throws rejects the read, and names the object", async (kv) => {
+  const index = await byOwner(kv);
+  await putOld(kv, "a", { owner: 7 });
+  assert.match((await kvErrorOf(index.count(ada))).message, "`migrate` has failed for task/a");
+});
+
+story("an aborted read does not end the check of another read", async (kv, lab) => {
+  const index = await byOwner(kv);
+  await putMany(kv, lab, 1_100, { owner: "ada" });
+  const stop = new AbortController();
+  const aborting = { ...task, migrate: (state: object) => (stop.abort(), migrate(state)) };
+  const shared = kv.objects(aborting).index(["owner"]);
+  const [first, second] = [shared.count({ ...ada, signal: stop.signal }), shared.count(ada)];
+  assert.equal([(await kvErrorOf(first)).code, await second], ["aborted", await index.count(ada)]);
+});
+
+story(
+  "the comparisons of one keyspace do not count for another one with lower revisions",
+  async (kv) => {
+    for (let id = 0; id < 50; id++) await putOld(kv, id, {});
+    assert.is(await (await byOwner(kv)).count(), 50);
+    const other = kv.keyspace("default");
+    const index = await byOwner(other);
+    await putOld(other, "a", { user: "ada" });
+    assert.is((await kvErrorOf(index.count())).key, "task/a");
+  },
+  { keyspace: {} },
+);
+
+for (const [how, read] of [
+  ["`tx.list`", async (index, tx) => (await tx.list(index, ada)).length],
+  ["a read through the client", (index) => index.count(ada)],
+] satisfies [string, (index: Awaited<ReturnType<typeof byOwner>>, tx: Tx) => unknown][]) {
+  story(`${how} notices a state that older code writes before the commit`, async (kv, lab) => {
+    const index = await byOwner(kv);
+    const other = lab.leader.kv;
+    let runs = 0;
+    const deleting = kv.transact(async (tx) => {
+      if ((await read(index, tx)) === 0) tx.do({ op: "put", key: "deleted/ada", value: "" });
+      if (runs++ === 0) await putOld(other, "a", { user: "ada" });
+    });
+    assert.equal(
+      [(await kvErrorOf(deleting)).key, await kv.get("deleted/ada")],
+      ["task/a", undefined],
+    );
+  });
+
+  story(`${how} in a large kind needs \`finalFields\`, and stays checked`, async (kv, lab) => {
+    const [index, final] = [await byOwner(kv), await byOwner(kv, finalTask)];
+    await putOld(kv, "a", { owner: "ada" });
+    await lab.times(1_100, (at) => kv.put(`task/a/${at}`, "{}"));
+    if (how === "`tx.list`") assert.is(await kv.transact((tx) => read(index, tx)), 1);
+    await putMany(kv, lab, 1_100, { owner: "bob" });
+    const { code, message } = await kvErrorOf(kv.transact((tx) => read(index, tx)));
+    assert.is(code, "too_large");
+    if (how === "`tx.list`") assert.match(message, 'finalFields: ["owner"]');
+    assert.is(await kv.transact((tx) => read(final, tx)), 1);
+    await putOld(kv, "b", { user: "ada" });
+    assert.is((await kvErrorOf(kv.transact((tx) => read(final, tx)))).key, "task/b");
+  });
+}
+
+test("`finalFields` is a list of fields", () => {
+  const options = { finalFields: "owner" as never };
+  assert.throws(() => object("task", initial, {}, options), /must be a list of fields/);
+});
+
+story("the route rejects wrong parameters", async (kv) => {
+  for (const [query, field] of [
+    ["prefix=task&version=2&since=0", "prefix"],
+    ["prefix=task/&version=1&since=0", "version"],
+    ["prefix=task/&version=2", "since"],
+    [`prefix=task/&version=2&since=0&cursor=${btoa("other/")}`, "cursor"],
+  ]) {
+    const path = `/v1/indexes/older-states?${query}`;
+    const error = await kvErrorOf(kv.request({ method: "GET", path }));
+    assert.equal([error.code, error.field], ["bad_request", field]);
+  }
+});
+
+for (const keyspace of [undefined, { shards: 3 }]) {
+  story(
+    `reads${keyspace ? " of shards" : ""} are right during a deploy and a crash, and reject only for a state that differs`,
+    async (kv, lab) => {
+      const index = await byOwner(kv);
+      const ids = ["a", "b", "c", "d", "e", "f"];
+      // Each of these states is read with the owner "ada".
+      const states = [{ owner: "ada" }, { owner: "ADA" }, { user: "ada" }];
+      for (const id of ids) await putOld(kv, id, { owner: "ada" });
+      let answered = 0;
+      for (const mayDiffer of [false, true]) {
+        let isWriting = true;
+        const writing = lab.times(ids.length, async (at) => {
+          for (let writes = 0; writes < 60; writes++) {
+            const differs = mayDiffer && lab.random() < 0.1;
+            await putOld(kv, ids[at] as string, states[differs ? 1 + (writes % 2) : 0] as object);
+            if (!differs) await lab.sleep(`${1 + Math.floor(10 * lab.random())}ms`);
+          }
+          await putOld(kv, ids[at] as string, { owner: "ada" });
+        });
+        const crash = async () => {
+          await lab.sleep(`${1 + Math.floor(200 * lab.random())}ms`);
+          const { leader } = lab;
+          leader.kill();
+          await lab.sleep("1s");
+          leader.start();
+        };
+        const reading = lab.times(3, async () => {
+          // oxlint-disable-next-line no-unmodified-loop-condition -- the writers end the loop
+          while (isWriting) {
+            try {
+              assert.equal(await allOf(index.keys(ada)), ids);
+              answered++;
+            } catch (error) {
+              if (!mayDiffer || (error as { code?: string }).code !== "conflict") throw error;
+            }
+          }
+        });
+        await Promise.all([reading, crash(), writing.finally(() => (isWriting = false))]);
+        assert.equal(await allOf(index.keys(ada)), ids);
+      }
+      assert.ok(answered > 10);
+    },
+    { nodes: 3, seeds: 4, ...(keyspace && { keyspace }) },
+  );
+}
+
+test.run();
