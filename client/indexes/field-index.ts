@@ -159,10 +159,8 @@ interface ClientDefinition extends IndexDefinition, UnfitFields {
   /** The defaults that the schema gives these fields. */
   readonly defaults?: (() => Defaults) | undefined;
   readonly hidden?: HiddenDefaults | undefined;
-  /** Only for a kind with `migrate`. */
+  /** Only if the `migrate` of a kind may change an indexed field. */
   readonly migration?: PageCheck | undefined;
-  /** The fields that `migrate` may change. */
-  readonly migrated?: readonly string[];
 }
 
 /** Null leaves the entry out. */
@@ -339,7 +337,8 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     const counts: number[] = [];
     for (const each of this.#definition.speller ? await this.#spelled(given) : [given])
       counts.push(await this.#port.keys.count(this.#keyRead(each), this.#source(each)));
-    if (!this.#hasArray || counts.filter(Boolean).length < 2) return counts.reduce((a, b) => a + b);
+    const hasArray = this.#definition.fields.some((field) => field.includes("[]"));
+    if (!hasArray || counts.filter(Boolean).length < 2) return counts.reduce((a, b) => a + b);
     // An array may have several spellings, and its key counts once.
     let count = 0;
     for await (const { rows } of this.#pages(given, { once: false })) count += rows.length;
@@ -372,6 +371,7 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
 
   [listingOfTx](query: IndexSelection<Values> & TxListOptions): TxSource<Item> {
     const given = queryAtCall(checkOptions("tx.list of an index", query));
+    this.#checkInTx();
     return {
       ...this.#txListing(given),
       txn: this.#port.keys.txn(plainView),
@@ -381,29 +381,23 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
   }
 
   async #inTx(given: GivenQuery): Promise<IndexInTx> {
-    const { prefix, hidden, migrated = [], isOfObjects = false } = this.#definition;
+    const { prefix, hidden, isOfObjects = false } = this.#definition;
     const pages: TxListing["pages"] = (limit, call) =>
       this.#port.keys.list({ prefix, limit, ...call });
     return {
       isOfObjects,
-      migrated,
       order: this.#orderOf(given),
       spellings: await this.#spelled(given),
       hiddenFor: (equals) => hidden?.fieldsFor(this.#port, equals),
       checkOptional: (field, entries) => hidden?.checkOptional(field, entries, {}),
       listingOf: (selection) => this.#txListing({ ...selection, reverse: given.reverse }),
-      // An index without an array has an entry for each value, and none for the rows of objects.
-      listingOfAll: () => (this.#hasArray ? { prefix, selection: {}, pages } : this.#txListing({})),
+      allKeys: { prefix, selection: {}, pages },
       pages: () => this.#pages(given, { once: false }),
     };
   }
 
-  get #hasArray(): boolean {
-    return this.#definition.fields.some((field) => field.includes("[]"));
-  }
-
   #txListing(given: GivenQuery): TxListing {
-    const source = this.#withMigration(this.#storedSource(given));
+    const source = this.#storedSource(given);
     const page = this.#pageOptions(given);
     return {
       prefix: this.#definition.prefix,
@@ -502,14 +496,19 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
     const declared = hasDefaults(defaults) ? readWithDefaults(read, defaults) : read;
     const checked =
       this.#definition.hidden?.readOf(this.#port, declared, equalsOf(query)) ?? declared;
-    return this.#withMigration(checked === read ? source : { ...source, read: checked });
+    const { migration } = this.#definition;
+    if (migration === undefined) return checked === read ? source : { ...source, read: checked };
+    const checkInTx = () => this.#checkInTx();
+    return { ...source, read: migration(this.#port, checked), checkInTx };
   }
 
-  #withMigration(source: ListSource): ListSource {
-    const { migration, migrated = [] } = this.#definition;
-    if (migration === undefined) return source;
-    const isAsStored = source.read === undefined && migrated.length === 0;
-    return { ...source, read: migration(this.#port, source.read ?? this.#port.read), isAsStored };
+  /** The nodes cannot run `migrate`, so no condition notices that older code has written a state that belongs to the result. */
+  #checkInTx(): void {
+    const { migration, prefix, fields } = this.#definition;
+    if (migration === undefined) return;
+    const advice = `give the kind the option finalFields: ${JSON.stringify(fields)}; if \`migrate\` changes such a field, first deploy it everywhere, and call objects(kind).migrateAll()`;
+    const detail = `a transaction cannot tell what \`migrate\` makes of the indexed fields of ${prefix}; ${advice}`;
+    throw badArgument(detail, "finalFields", { outcome: "not_applied" });
   }
 
   /** Selects by the stored values, in which a missing field is null. */

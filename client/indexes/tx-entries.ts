@@ -1,11 +1,7 @@
 /**
  * The entries of `tx.list` of an index. A condition names only stored entries, and old code may write during a transaction. So the
- * transaction also lists each key that a read could show otherwise than the index has it:
- *
- * | A read shows | The transaction also lists |
- * |---|---|
- * | a default | the entries with null (`index-defaults.ts`) |
- * | the default of an array, or the result of `migrate` | all keys |
+ * transaction also lists each key that a read could show with a default: the entries with null (`index-defaults.ts`), or for the
+ * default of an array, all keys.
  */
 
 import type { Page } from "../keys/listing.ts";
@@ -26,8 +22,6 @@ import { mergedEntries, type MergeOrder } from "./merged-pages.ts";
 export interface IndexInTx {
   readonly isOfObjects: boolean;
   readonly order: MergeOrder;
-  /** The fields that `migrate` may change. */
-  readonly migrated: readonly string[];
   /** The query in each spelling of its `equals`. */
   readonly spellings: readonly TxQuery[];
   /** The fields whose hidden default may decide the result. */
@@ -35,8 +29,7 @@ export interface IndexInTx {
   /** Rejects if a read shows the field in an entry that lacks it. */
   checkOptional(field: string, entries: readonly Entry[]): Promise<void> | undefined;
   listingOf(selection: GivenSelection): TxListing;
-  /** Lists at least all indexed keys. */
-  listingOfAll(): TxListing;
+  readonly allKeys: TxListing;
   /** Reads the query outside of the transaction. */
   pages(): AsyncIterable<Page>;
 }
@@ -44,12 +37,9 @@ export interface IndexInTx {
 type List = (listing: TxListing, limit?: number) => Promise<Entry[]>;
 
 export async function entriesOfTx(index: IndexInTx, list: List): Promise<Entry[]> {
-  const { order, migrated, spellings } = index;
-  const listAll = (fields: readonly string[]) =>
-    list(index.listingOfAll(), Infinity).catch(adviceFor(fields, index));
+  const { order, spellings } = index;
   const lists: Entry[][] = [];
   let isStored = !hasDefaults(order.defaults);
-  if (migrated.length > 0) await listAll(migrated);
   for (const query of spellings) {
     const asked = equalsOf(query);
     const hidden = (await index.hiddenFor(asked)) ?? [];
@@ -66,7 +56,7 @@ export async function entriesOfTx(index: IndexInTx, list: List): Promise<Entry[]
     const withDefaults = { ...order, hidden, list: stored };
     const array = defaultedArrayOf(withDefaults, asked);
     if (array !== undefined) {
-      if (migrated.length === 0) await listAll([array]);
+      await list(index.allKeys, Infinity).catch(adviceFor([array], index));
       // The next list confirms that no key has changed before this check.
       await checkStoredElements(array, index.pages());
     }
@@ -87,7 +77,7 @@ const adviceFor =
     if (!KvError.is(error, "too_large") || fields.length === 0) throw error;
     const [field, names] = [`\`${fields.join()}\``, JSON.stringify(fields)];
     const detail = isOfObjects
-      ? `older code may store ${field} otherwise than it is read, and the kind has too many keys for a transaction; when all processes have the new code, call objects(kind).migrateAll(), and then give the kind the option finalFields: ${names}`
+      ? `a state without ${field} would get it from \`initial\`, and the kind has too many keys to rule that out in a transaction; give the kind the option finalFields: ${names}; if such a field is new, first deploy it everywhere, and call objects(kind).migrateAll()`
       : `no index has the default of ${field}, and the store has too many keys for a transaction; call migrateAll(${names}), and then declare the field in json(schema, { finalFields })`;
     throw new KvError("too_large", detail, { cause: error });
   };

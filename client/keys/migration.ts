@@ -48,7 +48,8 @@ export async function migrateEach<Result extends string>(
   } catch (error) {
     if (!KvError.is(error)) throw error;
     const done = Object.entries<number>(counts).map(([name, count]) => `${count} ${name}`);
-    const skip = failedKey === undefined ? "" : `${migration.skipAdvice}; otherwise `;
+    const isOfKey = failedKey !== undefined && error.code !== "forbidden";
+    const skip = isOfKey ? `${migration.skipAdvice}; otherwise ` : "";
     const message = `the migration has stopped at ${failedKey ?? `the listing of ${prefix}`}: ${error.message}; before it, ${done.join(", ")}; ${skip}continue with ${callAfter(after)}`;
     throw errorWith(error, {
       message,

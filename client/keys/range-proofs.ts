@@ -18,16 +18,17 @@ export async function proofOfList(
   options: PageOptions,
   given: ListSource | undefined,
 ): Promise<RangeProof> {
+  given?.checkInTx?.();
   const { prefix = "", start, end, signal, reverse = false, limit = Infinity } = options;
   // An index with defaults also finds keys outside its stored selection, so its proof covers the prefix.
-  const source = given?.read === undefined || given.isAsStored === true ? given : undefined;
+  const source = given?.read === undefined ? given : undefined;
   const whole = source && {
     ...source,
     parameters: { ...source.parameters, cursor: undefined },
     filter: undefined,
   };
-  const skips = options.after ?? options.delimiter ?? given?.parameters["cursor"];
-  const isCut = skips === undefined && source === given && limit <= listedKeysMax;
+  const skips = options.after ?? options.delimiter ?? given?.parameters["cursor"] ?? given?.read;
+  const isCut = skips === undefined && limit <= listedKeysMax;
   for (const max of isCut ? [limit, listedKeysMax + 1] : [listedKeysMax + 1]) {
     const asked = { prefix, start, end, signal, reverse, keysOnly: true, limit: max };
     const { value: page } = await pagesOf(read, asked, whole).next();

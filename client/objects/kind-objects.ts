@@ -12,7 +12,7 @@ import { FieldIndex } from "../indexes/field-index.ts";
 import type { FieldValues, IndexFields } from "../indexes/field-types.ts";
 import { HiddenDefaults, type ValueReader } from "../indexes/hidden-defaults.ts";
 import { indexDefinition, type IndexOptions } from "../indexes/index-parameters.ts";
-import { indexedAt, indexedJsonIn, isFinal } from "../indexes/stored-fields.ts";
+import { indexedAt, indexedJsonIn, isFinal, type FieldCheck } from "../indexes/stored-fields.ts";
 import { checkListLimit, type Listing } from "../keys/listing.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import {
@@ -23,7 +23,7 @@ import {
 } from "../requests/options.ts";
 import { textOf } from "../values/bytes.ts";
 import type { Entry } from "../values/entry.ts";
-import { badArgument } from "../values/error.ts";
+import { badArgument, KvError } from "../values/error.ts";
 import { compareAsNodes } from "../wire/key-order.ts";
 import {
   commitPlan,
@@ -166,36 +166,43 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     const read = ({ key, value }: Pick<Entry, "key" | "value">, options: CallOptions) =>
       stateIn(this.#reader, { key, json: textOf(value) }, (other) => this.#kv.get(other, options));
     const remedy = "when all processes have the new code, call objects(kind).migrateAll()";
-    const check = async (entry: Entry, options: CallOptions = {}) => {
-      const state = await read(entry, options);
-      if (state === null) return null;
-      const stored = indexedJsonIn(entry.value);
-      const field = definition.fields.find(
-        (each) => indexedAt(state, each) !== indexedAt(stored, each),
-      );
+    const problem = `so the index would miss it; ${remedy}`;
+    const differingField = ({ value }: Entry, state: unknown): string | undefined => {
+      const stored = indexedJsonIn(value);
+      const differs = (field: string) => indexedAt(state, field) !== indexedAt(stored, field);
+      return state === null ? undefined : definition.fields.find(differs);
+    };
+    const check: FieldCheck = async (entry, options) => {
+      const field = differingField(entry, await read(entry, options));
       return field === undefined ? null : { field, remedy };
     };
+    const checkShown = (entry: Entry, state: unknown): void => {
+      const [{ key }, field] = [entry, differingField(entry, state)];
+      if (field === undefined) return;
+      const detail = `${key} stores \`${field}\` otherwise than it is read, ${problem}`;
+      throw new KvError("conflict", detail, { field: "fields", key });
+    };
+    const compare = async (entry: Entry) => checkShown(entry, await read(entry, {}));
     const { kind } = this.#reader;
-    const problemOf = () => `so the index would miss it; ${remedy}`;
-    const reader: ValueReader = { code: kind, read, problemOf };
+    const reader: ValueReader = { code: kind, read, problemOf: () => problem };
+    const isMigrated = kind.migrate && !definition.fields.every((field) => isFinal(kind, field));
     const checked = {
       ...definition,
       isOfObjects: true,
       check: this.#hasCode ? check : undefined,
       hidden: new HiddenDefaults(reader, definition, () => stateDefaults(kind)),
-      ...(kind.migrate && {
-        migration: migrationCheck({
-          kind,
-          definition,
-          mismatchOf: (entry) => check(entry),
-        }),
-        migrated: definition.fields.filter((field) => !isFinal(kind, field)),
-      }),
+      migration: isMigrated ? migrationCheck({ kind, definition, compare }) : undefined,
     };
     return new FieldIndex(this.#kv, checked, async (entry, options) => {
       const state = await read(entry, options);
-      const id = entry.key.slice(prefix.length);
-      return state === null ? null : { id, state: state as State, revision: entry.revision };
+      if (state === null) return null;
+      // `finalFields` may be wrong, and `migrate` may have another result than in the comparison.
+      if (kind.migrate) checkShown(entry, state);
+      return {
+        id: entry.key.slice(prefix.length),
+        state: state as State,
+        revision: entry.revision,
+      };
     });
   }
 

@@ -4,13 +4,12 @@
  *
  *   1. The client reads a page of the index.
  *   2. It asks each shard for the states of older versions up to the revision of that page, and compares them. It remembers its
- *      place, so it compares each state once (`server/domains/indexes/store/older-states.ts`).
- *   3. If the node had to scan, it may have missed a state that was replaced after the page. So the client reads the page again.
+ *      place, so after one scan it compares only later writes (`server/domains/indexes/store/older-states.ts`).
+ *   3. A scan may miss a state that was replaced after the page. So after a scan, the client reads the page again.
  */
 
-import type { PageCheck } from "../indexes/field-index.ts";
+import type { IndexPort, PageCheck } from "../indexes/field-index.ts";
 import type { IndexDefinition } from "../indexes/index-parameters.ts";
-import type { Mismatch } from "../indexes/stored-fields.ts";
 import { onBehalfOf } from "../keys/own-writes.ts";
 import type { Reply } from "../requests/call.ts";
 import { abortedBy } from "../requests/limit.ts";
@@ -19,81 +18,100 @@ import { headerOf, jsonOf, notOfNode, revisionOf } from "../requests/reply.ts";
 import { queryText, recencyParameters } from "../requests/request-parts.ts";
 import { onAbort } from "../values/abort-listeners.ts";
 import { entryOfJson, isJsonRow, type Entry } from "../values/entry.ts";
-import { clusterHeader, keyspaceHeader, KvError } from "../values/error.ts";
+import { keyspaceHeader, KvError } from "../values/error.ts";
 import { shardOfRevision } from "../wire/shard-key.ts";
 import type { Kind } from "./kind.ts";
 
 interface Migration {
   readonly kind: Pick<Kind, "version">;
   readonly definition: IndexDefinition;
-  readonly mismatchOf: (entry: Entry) => Promise<Mismatch | null>;
+  /** Rejects with `conflict` if the index has other fields than a read of the state shows. */
+  readonly compare: (entry: Entry) => Promise<void>;
 }
 
 interface Place {
   /** At each revision from `from` to `through`, the index has had the migrated fields of all states. */
   readonly from: number;
   readonly through: number;
-  /** A scan that has begun at this revision continues with this cursor. */
-  readonly scan?: { readonly revision: number; readonly cursor: string };
+  /** The scan has not reached the states after this cursor, so that does not hold for them yet. */
+  readonly cursor?: string | undefined;
 }
 
 /** The comparisons of one index on one shard. */
 interface Progress {
   place: Place;
+  /** The number of scans that have begun. */
+  scans: number;
+  /** The `trackedSinceMs` of each node that has responded. */
+  readonly trackers: Set<unknown>;
   /** The request in flight of each client. All its reads wait for that one. */
   readonly steps: Map<RequestPort, Promise<void>>;
 }
 
 const beginning: Place = { from: 0, through: 0 };
 
-/** A node begins to track the states at the first request, and each node may get one. */
-const triesMax = 16;
+/** The scans during one read. The first request to each node begins one, and a cluster has at most seven voters. */
+const scansMax = 10;
 
 /** A program may make the index anew for each read. So its progress is kept by the origin of the client, by kind and by name. */
 const known = new WeakMap<object, WeakMap<object, Map<string, Progress>>>();
 
-export function migrationCheck(migration: Migration): PageCheck {
-  const { kind, definition } = migration;
-  return (port, read) => {
-    const byKind = known.get(port.origin) ?? new WeakMap<object, Map<string, Progress>>();
-    const byName = byKind.get(kind) ?? new Map<string, Progress>();
-    known.set(port.origin, byKind.set(kind, byName));
+function progressOf({ port, kind, definition, revision }: Step, reply: Reply): Progress {
+  const byKind = known.get(port.origin) ?? new WeakMap<object, Map<string, Progress>>();
+  const byName = byKind.get(kind) ?? new Map<string, Progress>();
+  known.set(port.origin, byKind.set(kind, byName));
+  const shard = [headerOf(reply, keyspaceHeader), shardOfRevision(revision)];
+  const name = [...shard, ...definition.fields].join();
+  if (!byName.has(name))
+    byName.set(name, { place: beginning, scans: 0, trackers: new Set(), steps: new Map() });
+  return byName.get(name) as Progress;
+}
 
-    /** False if the page is older than a scan. */
-    async function covers(reply: Reply, revision: number, signal: AbortSignal | undefined) {
-      const ids = [clusterHeader, keyspaceHeader].map((name) => headerOf(reply, name));
-      const name = [...ids, shardOfRevision(revision), ...definition.fields].join();
-      const progress = byName.get(name) ?? { place: beginning, steps: new Map() };
-      byName.set(name, progress);
-      while (progress.place.through < revision)
-        await unlessAborted(sharedStep(progress, { ...migration, port, revision }), signal);
-      return progress.place.from <= revision;
-    }
-
-    return async (request, options) => {
-      for (let tries = 0; tries < triesMax; tries++) {
-        const reply = await read(request, options);
-        const revisions = headerOf(reply, "x-kv-revisions")?.split(",") ?? [revisionOf(reply)];
-        try {
-          const all = revisions.map((each) => covers(reply, Number(each), options.signal));
-          if (!(await Promise.all(all)).includes(false)) return reply;
-        } catch (error) {
-          // A node of 2.0.0 tracks no states.
-          if (KvError.is(error, "not_found") && error.message.includes("no such path"))
-            return reply;
-          throw error;
-        }
+export const migrationCheck =
+  (migration: Migration): PageCheck =>
+  (port, read) =>
+  async (request, options) => {
+    for (let tries = 0; tries < scansMax; tries++) {
+      const reply = await read(request, options);
+      const revisions = headerOf(reply, "x-kv-revisions")?.split(",") ?? [revisionOf(reply)];
+      const checks = revisions.map((revision) => {
+        const step = { ...migration, port, revision: Number(revision) };
+        return covers(progressOf(step, reply), step, options.signal);
+      });
+      try {
+        if (!(await Promise.all(checks)).includes(false)) return reply;
+      } catch (error) {
+        // A node of 2.0.0 tracks no states.
+        if (KvError.is(error, "not_found") && error.message.includes("no such path")) return reply;
+        throw error;
       }
-      const detail = `older code writes ${definition.prefix} faster than this read can check its states; retry when all processes have the new code`;
-      throw new KvError("overloaded", detail);
-    };
+    }
+    throw fallenBehind(migration);
   };
+
+function fallenBehind({ definition: { prefix, fields } }: Migration): KvError {
+  const cause = "older code writes them faster than this client reads them, or the node is behind";
+  const advice = `retry when all processes have the new code, or, if \`migrate\` keeps these fields, give the kind the option finalFields: ${JSON.stringify(fields)}`;
+  return new KvError(
+    "overloaded",
+    `the older states of ${prefix} are not checked, because ${cause}; ${advice}`,
+  );
 }
 
 interface Step extends Migration {
-  readonly port: RequestPort;
-  /** The revision of a page. */
+  readonly port: IndexPort;
+  /** The revision of a page of the index. */
   readonly revision: number;
+}
+
+/** False if the page is older than a scan. Each page costs a request, because only a response tells of a restart. */
+async function covers(progress: Progress, step: Step, signal: AbortSignal | undefined) {
+  const { scans } = progress;
+  do {
+    if (progress.scans > scans + scansMax) throw fallenBehind(step);
+    await unlessAborted(sharedStep(progress, step), signal);
+  } while (progress.place.through < step.revision || progress.place.cursor !== undefined);
+  return progress.place.from <= step.revision;
 }
 
 function sharedStep(progress: Progress, step: Step): Promise<void> {
@@ -107,44 +125,59 @@ function sharedStep(progress: Progress, step: Step): Promise<void> {
   return running;
 }
 
-/** Compares one page of older states. Rejects with `conflict` if a stored state differs, and stays before that page. */
+/** Compares one response. If a stored state differs, it rejects, and the scan stays before that page. */
 async function advance(progress: Progress, step: Step): Promise<void> {
-  const { place } = progress;
-  const { entries, revision, scannedAt, cursor } = await olderStatesAfter(place, step);
-  const mismatches = await Promise.all(entries.map(step.mismatchOf));
-  const at = mismatches.findIndex((each) => each !== null);
-  const [key, mismatch] = [entries[at]?.key, mismatches[at]];
-  if (mismatch && scannedAt !== undefined) {
-    const detail = `${key} stores \`${mismatch.field}\` otherwise than it is read, so the index would miss it; ${mismatch.remedy}`;
-    throw new KvError("conflict", detail, { field: "fields", key });
-  }
+  const { place, trackers } = progress;
+  const page = await olderStatesAfter(place, step).catch((error: unknown) => {
+    // No node may ever reach the revision of the place again.
+    if (KvError.is(error, "stale")) progress.place = beginning;
+    throw error;
+  });
+  const [ofWrites, ofRows] = await Promise.allSettled(
+    [page.writes ?? [], page.rows].map((entries) => Promise.all(entries.map(step.compare))),
+  );
   if (progress.place !== place) return;
-  const [begun, from] = [place.scan?.revision ?? revision, Math.max(place.from, scannedAt ?? 0)];
-  // Only a scan tells whether the state that differs is still stored.
-  if (mismatch) progress.place = beginning;
-  else if (cursor === undefined) progress.place = { from, through: begun };
-  else progress.place = { ...place, from, scan: { revision: begun, cursor } };
+  const isFirst = page.writes === undefined;
+  // Only a new scan tells whether a written state that differs is still stored.
+  const isLost = !isFirst && (ofWrites?.status === "rejected" || !trackers.has(page.tracker));
+  trackers.add(page.tracker);
+  progress.scans += Number(isFirst);
+  const before = isFirst ? beginning : place;
+  const from = Math.max(before.from, page.scannedAt);
+  const through = Math.max(before.through, page.revision);
+  if (ofRows?.status === "rejected") {
+    progress.place = isFirst || isLost ? beginning : { from, through, cursor: place.cursor };
+    throw ofRows.reason;
+  }
+  progress.place = isLost ? beginning : { from, through, cursor: page.cursor };
 }
 
-async function olderStatesAfter({ through, scan }: Place, step: Step) {
-  const minRevision = Math.max(step.revision, scan?.revision ?? 0);
+async function olderStatesAfter({ through, cursor }: Place, step: Step) {
+  // A page of a scan must not be older than the compared writes.
+  const minRevision = Math.max(step.revision, cursor === undefined ? 0 : through);
   const recency = { level: "local", minRevision } as const;
   const query = queryText({
     prefix: step.definition.prefix,
     version: String(step.kind.version),
     since: String(through),
-    cursor: scan?.cursor,
+    cursor,
     ...recencyParameters(recency),
   });
   const reply = await step.port.read({ path: `/v1/indexes/older-states${query}` }, recency);
-  const { rows, scannedAt, cursor } = jsonOf(reply);
-  if (!Array.isArray(rows) || !rows.every(isJsonRow)) throw notOfNode();
+  const json = jsonOf(reply);
   return {
-    entries: rows.map((row) => entryOfJson(row)),
-    scannedAt: typeof scannedAt === "number" ? scannedAt : undefined,
-    cursor: typeof cursor === "string" ? cursor : undefined,
+    writes: json["writes"] === undefined ? undefined : entriesIn(json["writes"]),
     revision: revisionOf(reply),
+    rows: entriesIn(json["rows"]),
+    scannedAt: Number(json["scannedAt"] ?? 0),
+    cursor: typeof json["cursor"] === "string" ? json["cursor"] : undefined,
+    tracker: json["trackedSinceMs"],
   };
+}
+
+function entriesIn(rows: unknown): Entry[] {
+  if (!Array.isArray(rows) || !rows.every(isJsonRow)) throw notOfNode();
+  return rows.map((row) => entryOfJson(row));
 }
 
 function unlessAborted(work: Promise<void>, signal: AbortSignal | undefined): Promise<void> {

@@ -37,9 +37,7 @@ export function otherCluster(
  */
 export const namesCluster = (target: string): boolean =>
   !isPlainKeyPath(target) &&
-  /^\/v1\/(?:kv(?:$|\?|\/[^?]*\?(?:.*&)?wait=)|watch|history|indexes\/rows|leases|locks|elections)/.test(
-    target,
-  );
+  /^\/v1\/(?:kv(?:$|\?|\/[^?]*\?(?:.*&)?wait=)|watch|history|leases|locks|elections)/.test(target);
 
 /** The header that names the cluster of this node, if it has one. */
 export function clusterHeaders({ clusterId }: ClusterGuardOptions): Record<string, string> {

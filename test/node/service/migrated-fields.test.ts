@@ -75,8 +75,6 @@ for (const [name, field, stored] of [
       () => allOf(index.keys({ ...ada, level: "local" })),
       () => index.first(ada),
       () => index.count(ada),
-      () => kv.transact((tx) => tx.list(index, ada)),
-      () => kv.transact(() => index.count(ada)),
     ]) {
       const { code, key, message } = await kvErrorOf(read());
       assert.equal([code, key], ["conflict", "task/a"]);
@@ -135,9 +133,63 @@ story("a state is found after more writes than the node keeps", async (kv, lab) 
   const index = await byOwner(kv);
   await index.count();
   await putOld(kv, "a", { user: "ada" });
-  await putMany(kv, lab, 12, { text: "x".repeat(500_000) });
+  await putMany(kv, lab, 20, { text: "x".repeat(500_000) });
   assert.is((await kvErrorOf(index.count(ada))).key, "task/a");
 });
+
+/** Older code writes `count` large states before each request for older states. */
+async function readBesideWrites(kv: Client, lab: Lab, count: number) {
+  const [index, text] = [await byOwner(kv), "x".repeat(500_000)];
+  await putMany(kv, lab, 20, { owner: "ada", text });
+  const port = indexPortOf(kv);
+  const { read } = port;
+  const late: typeof read = async (request, options) => {
+    if (request.path.includes("older-states"))
+      await putMany(lab.leader.kv, lab, count, { owner: "ada", text });
+    return read(request, options);
+  };
+  Object.assign(port, { read: late });
+  return index.count(ada);
+}
+
+story("a scan ends although more is written during it than the node keeps", async (kv, lab) => {
+  assert.is(await readBesideWrites(kv, lab, 4), 20);
+});
+
+story("a client that falls behind the writes names the remedy", async (kv, lab) => {
+  const { code, message } = await kvErrorOf(readBesideWrites(kv, lab, 18));
+  assert.is(code, "overloaded");
+  assert.match(message, 'finalFields: ["owner"]');
+});
+
+story(
+  "after a restart, which may have put back an earlier copy, the states are compared again",
+  async (kv, lab) => {
+    const index = await byOwner(kv);
+    await putOld(kv, "a", { owner: "ada" });
+    await index.count(ada);
+    const { leader } = lab;
+    const port = indexPortOf(kv);
+    const { read } = port;
+    leader.kill();
+    await lab.sleep("1s");
+    leader.start();
+    const { revision } = await kv.put("other", "");
+    await kv
+      .objects({ ...task })
+      .index(["owner"])
+      .count(ada);
+    // After an earlier copy, the client asks for a revision that the new process has tracked.
+    const ahead: typeof read = (request, options) =>
+      read(
+        { ...request, path: request.path.replace(/since=[1-9]\d*/, `since=${revision}`) },
+        options,
+      );
+    Object.assign(port, { read: ahead });
+    migrations = 0;
+    assert.equal([await index.count(ada), migrations], [1, 1]);
+  },
+);
 
 story("a `migrate` that throws rejects the read, and names the object", async (kv) => {
   const index = await byOwner(kv);
@@ -172,34 +224,35 @@ for (const [how, read] of [
   ["`tx.list`", async (index, tx) => (await tx.list(index, ada)).length],
   ["a read through the client", (index) => index.count(ada)],
 ] satisfies [string, (index: Awaited<ReturnType<typeof byOwner>>, tx: Tx) => unknown][]) {
-  story(`${how} notices a state that older code writes before the commit`, async (kv, lab) => {
-    const index = await byOwner(kv);
-    const other = lab.leader.kv;
-    let runs = 0;
-    const deleting = kv.transact(async (tx) => {
-      if ((await read(index, tx)) === 0) tx.do({ op: "put", key: "deleted/ada", value: "" });
-      if (runs++ === 0) await putOld(other, "a", { user: "ada" });
-    });
-    assert.equal(
-      [(await kvErrorOf(deleting)).key, await kv.get("deleted/ada")],
-      ["task/a", undefined],
-    );
-  });
-
-  story(`${how} in a large kind needs \`finalFields\`, and stays checked`, async (kv, lab) => {
-    const [index, final] = [await byOwner(kv), await byOwner(kv, finalTask)];
-    await putOld(kv, "a", { owner: "ada" });
-    await lab.times(1_100, (at) => kv.put(`task/a/${at}`, "{}"));
-    if (how === "`tx.list`") assert.is(await kv.transact((tx) => read(index, tx)), 1);
-    await putMany(kv, lab, 1_100, { owner: "bob" });
-    const { code, message } = await kvErrorOf(kv.transact((tx) => read(index, tx)));
-    assert.is(code, "too_large");
-    if (how === "`tx.list`") assert.match(message, 'finalFields: ["owner"]');
-    assert.is(await kv.transact((tx) => read(final, tx)), 1);
-    await putOld(kv, "b", { user: "ada" });
-    assert.is((await kvErrorOf(kv.transact((tx) => read(final, tx)))).key, "task/b");
-  });
+  story(
+    `${how} needs \`finalFields\`, and then depends only on the selected keys`,
+    async (kv, lab) => {
+      const [index, final] = [await byOwner(kv), await byOwner(kv, finalTask)];
+      const { code, outcome, message } = await kvErrorOf(kv.transact((tx) => read(index, tx)));
+      assert.equal([code, outcome], ["bad_request", "not_applied"]);
+      assert.match(message, 'finalFields: ["owner"]');
+      await putMany(kv, lab, 1_100, { owner: "bob" });
+      const counts: unknown[] = [];
+      await kv.transact(async (tx) => {
+        counts.push(await read(final, tx));
+        tx.do({ op: "put", key: "count", value: "" });
+        await putOld(lab.leader.kv, counts.length, { owner: counts.length === 1 ? "ada" : "eve" });
+      });
+      assert.equal(counts, [0, 1]);
+    },
+  );
 }
+
+story("a read with a `level` is outside of the transaction", async (kv) => {
+  const index = await byOwner(kv);
+  assert.is(await kv.transact(() => index.count({ level: "linearizable" })), 0);
+});
+
+story("with a wrong `finalFields`, no state is returned for another value", async (kv) => {
+  const index = await byOwner(kv, finalTask);
+  await putOld(kv, "a", { user: "ada" });
+  assert.is((await kvErrorOf(index.first({ equals: [null] }))).key, "task/a");
+});
 
 test("`finalFields` is a list of fields", () => {
   const options = { finalFields: "owner" as never };

@@ -1,16 +1,16 @@
 /** `GET /v1/indexes/older-states`: the states of objects that the client has to migrate (`../store/older-states.ts`). */
 
 import * as v from "valibot";
+import { jsonBody } from "../../../api/http/pieces.ts";
 import { operation } from "../../../api/operations/command.ts";
 import { pageFields } from "../../../api/operations/listing-fields.ts";
 import {
   readOptionsIn,
   recencyFields,
-  recentAnswer,
   recentKind,
   revisionField,
 } from "../../../api/operations/read-fields.ts";
-import { rowSchema } from "../../../api/operations/row-listing.ts";
+import { listingHeaders, rowSchema } from "../../../api/operations/row-listing.ts";
 import { cursorIf } from "../../../api/query.ts";
 import { badRequest } from "../../../store/failure.ts";
 import { countField, documented, natural, optionalField } from "../../../store/field.ts";
@@ -18,13 +18,21 @@ import { rowJson } from "../../../store/format/json-row.ts";
 import { indexPrefixField } from "./fields.ts";
 
 const pageSchema = v.object({
-  rows: v.array(rowSchema),
-  revision: documented(natural, "The `since` of the next listing, if this page is the first."),
+  writes: optionalField(
+    v.array(rowSchema),
+    "The writes after `since`. Missing if the node has not kept them, and begins a scan.",
+  ),
+  revision: documented(natural, "The `since` of the next request."),
+  rows: documented(v.array(rowSchema), "The stored states in this page of the scan."),
   scannedAt: optionalField(
     natural,
-    "The node has scanned the stored states, so the rows may lack a state that was replaced up to this revision.",
+    "The rows may lack a state that was replaced up to this revision.",
   ),
   cursor: optionalField(v.string(), "The scan continues here."),
+  trackedSinceMs: documented(
+    v.number(),
+    "With a new value, earlier responses may concern other data.",
+  ),
 });
 
 export const listOlderStates = operation({
@@ -39,7 +47,7 @@ export const listOlderStates = operation({
       countField(2, Number.MAX_SAFE_INTEGER, "a whole number from 2 on"),
       "Only states of a lower version.",
     ),
-    since: documented(revisionField, "Only states that were written after this revision."),
+    since: documented(revisionField, "The `revision` of the response before, or 0."),
     cursor: pageFields.cursor,
     ...recencyFields,
   },
@@ -56,8 +64,9 @@ export const listOlderStates = operation({
     const options = readOptionsIn(asked);
     const page = await indexes.olderStates({ prefix, version, since, cursor }, options);
     if (!page.ok) return page;
-    const { rows, revision, scannedAt, next } = page;
-    const body = { rows: rows.map(rowJson), revision, scannedAt, ...cursorIf(next) };
-    return recentAnswer(body, page, options);
+    const { writes, revision, rows, scannedAt, next, trackedSinceMs } = page;
+    const states = { writes: writes?.map(rowJson), revision, rows: rows.map(rowJson) };
+    const body = jsonBody({ ...states, scannedAt, ...cursorIf(next), trackedSinceMs });
+    return { status: 200, headers: listingHeaders(page, options), body };
   },
 });

@@ -5,9 +5,10 @@
  *
  * The first request for a kind and a version starts a *tracker*, which follows the later writes:
  *
- *   - If the replica has kept all older states that were written after `since`, it returns them, also the replaced ones.
- *   - Otherwise the client pages through the stored states. The tracker notes the keys that have no older state, so after a
- *     migration only one client pays for that scan.
+ *   - A response has the older states that were written after `since`, also the replaced ones.
+ *   - If the replica has not kept all of those, a scan of the stored states begins. Its pages have the later writes too, so it ends
+ *     however long it takes, unless the client falls behind the writes.
+ *   - The tracker notes the keys that have no older state, so after a migration only one client pays for the scan.
  *
  * Trackers are in the memory of one replica.
  */
@@ -25,26 +26,34 @@ export interface OlderStatesQuery {
   /** The name of the kind, and a slash. */
   readonly prefix: string;
   readonly version: number;
-  /** Only the states that were written after this revision. */
+  /** The `revision` of the page before, or 0. */
   readonly since: number;
   /** Continues a scan. */
   readonly cursor?: string | undefined;
 }
 
 export interface OlderStatesPage {
-  readonly rows: readonly Row[];
-  /** The page may lack the states that were written after this revision. */
+  /** The writes after `since`, up to `revision`. Undefined if they were not kept, so that a scan has begun. */
+  readonly writes: readonly Row[] | undefined;
   readonly revision: Index;
-  /** Only in a scan: the page may lack the states that were replaced up to this revision. */
+  /** The stored states in a page of a scan. */
+  readonly rows: readonly Row[];
+  /** Only in a scan: the rows may lack the states that were replaced up to this revision. */
   readonly scannedAt?: Index;
   /** The cursor of the next page. Null after the last one. */
   readonly next: string | null;
+  /** Differs after a restart. A node may start with an earlier copy of its data, and use the same revisions for other writes. */
+  readonly trackedSinceMs: number;
 }
+
+type Access = Pick<ReplicaAccess, "list" | "follow" | "clock" | "responses">;
 
 /** Each write informs each tracker. */
 const trackersMax = 256;
 /** The kept writes of all trackers, and the memory of one write beside its key and value. */
-const [keptBytesMax, rowOverheadBytes] = [4 << 20, 200];
+const [keptBytesMax, rowOverheadBytes] = [8 << 20, 200];
+/** A short page leaves time for the writes. */
+const pageBytesMax = 1 << 20;
 
 const versionStart = /^\["kv:version",(\d+),/;
 const utf8 = new TextDecoder();
@@ -57,9 +66,12 @@ function versionOf({ value }: Row): number {
 
 const bytesOf = ({ key, value }: Row): number => key.length + value.byteLength + rowOverheadBytes;
 
+const noScan = { ok: true, rows: [], next: null } as const;
+
 interface Tracker {
   readonly prefix: string;
   readonly version: number;
+  readonly startMs: number;
   /** Each older state that was written after this revision is kept. */
   keptAfter: Index;
   /** Only the keys after `after` may have an older state. Null if no key has one. */
@@ -67,7 +79,7 @@ interface Tracker {
 }
 
 export class OlderStates implements KeyFollower {
-  readonly #access: Pick<ReplicaAccess, "list" | "follow">;
+  readonly #access: Access;
   /** The tracker that was used last is the last. */
   readonly #trackers = new Map<string, Tracker>();
   /** In the order of their revisions. */
@@ -75,7 +87,7 @@ export class OlderStates implements KeyFollower {
   #keptBytes = 0;
   #following: Following | null = null;
 
-  constructor(access: Pick<ReplicaAccess, "list" | "follow">) {
+  constructor(access: Access) {
     this.#access = access;
   }
 
@@ -85,11 +97,19 @@ export class OlderStates implements KeyFollower {
     const { revision } = following;
     if (revision < minRevision) return replacedState;
     const tracker = this.#trackerOf(query, revision);
-    if (query.cursor !== undefined || query.since < tracker.keptAfter)
-      return this.#scan(tracker, query, revision);
-    const start = this.#kept.findLastIndex(({ row }) => row.revision <= query.since) + 1;
-    const rows = this.#kept.slice(start).flatMap((it) => (it.tracker === tracker ? it.row : []));
-    return { ok: true, rows, revision, next: null };
+    const writes = this.#writesAfter(query.since, tracker);
+    using held = this.#access.responses.collect();
+    const noRoom = held.set((writes ?? []).reduce((sum, row) => sum + bytesOf(row), 0));
+    if (noRoom !== null) return noRoom;
+    const cursor = writes === undefined ? query.prefix : query.cursor;
+    const page = cursor === undefined ? noScan : await this.#scan(tracker, cursor, revision);
+    return page.ok ? { ...page, writes, revision, trackedSinceMs: tracker.startMs } : page;
+  }
+
+  #writesAfter(since: number, tracker: Tracker): Row[] | undefined {
+    if (since < tracker.keptAfter) return undefined;
+    const start = this.#kept.findLastIndex(({ row }) => row.revision <= since) + 1;
+    return this.#kept.slice(start).flatMap((each) => (each.tracker === tracker ? each.row : []));
   }
 
   /** The result has the applied revision. A follower is informed once, however often it follows. */
@@ -105,6 +125,7 @@ export class OlderStates implements KeyFollower {
     const tracker = this.#trackers.get(name) ?? {
       prefix,
       version,
+      startMs: this.#access.clock.wallMs(),
       keptAfter: applied,
       unscanned: { after: prefix },
     };
@@ -117,12 +138,11 @@ export class OlderStates implements KeyFollower {
 
   async #scan(
     tracker: Tracker,
-    { prefix, version, since, cursor = prefix }: OlderStatesQuery,
+    cursor: string,
     revision: Index,
-  ): Promise<Result<OlderStatesPage>> {
-    const { unscanned } = tracker;
-    if (unscanned === null)
-      return { ok: true, rows: [], revision, scannedAt: revision, next: null };
+  ): Promise<Result<Pick<OlderStatesPage, "rows" | "scannedAt" | "next">>> {
+    const { prefix, version, unscanned } = tracker;
+    if (unscanned === null) return { ...noScan, scannedAt: revision };
     const after = compareKeys(cursor, unscanned.after) > 0 ? cursor : unscanned.after;
     // The delimiter skips the rows, results and alarms of an object.
     const page = await this.#access.list({
@@ -130,18 +150,18 @@ export class OlderStates implements KeyFollower {
       after,
       delimiter: "/",
       onlyKeys: true,
+      bytesMax: pageBytesMax,
       level: "local",
       minRevision: revision,
     });
     if (!page.ok) return page;
     const end = this.#follow();
     if (!end.ok) return end;
-    const older = page.rows.filter((row) => versionOf(row) < version);
+    const rows = page.rows.filter((row) => versionOf(row) < version);
     const next = page.more ? page.last : null;
-    if (older.length === 0 && tracker.unscanned === unscanned && after === unscanned.after)
+    if (rows.length === 0 && tracker.unscanned === unscanned && after === unscanned.after)
       tracker.unscanned = next === null ? null : { after: next };
-    const rows = older.filter((row) => row.revision > since);
-    return { ok: true, rows, revision, scannedAt: end.revision, next };
+    return { ok: true, rows, scannedAt: end.revision, next };
   }
 
   // ------------------------------------------------------------------ called by the state machine

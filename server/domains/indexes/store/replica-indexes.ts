@@ -62,7 +62,7 @@ import { OlderStates, type OlderStatesQuery } from "./older-states.ts";
 import { foreignPlace, placePrefixOf, placesIn } from "./places.ts";
 
 export interface ReplicaIndexesOptions
-  extends Pick<ReplicaAccess, "list" | "count" | "withLiveRows">, ScanAccess {
+  extends Pick<ReplicaAccess, "list" | "count" | "withLiveRows" | "clock">, ScanAccess {
   readonly write: (
     command: FieldIndexCommand,
     options: OnceOptions,
