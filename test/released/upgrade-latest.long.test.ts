@@ -3,6 +3,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, json } from "../../client/client.ts";
+import { object } from "../../client/objects/object.ts";
 import type { Cluster } from "../e2e/cluster.ts";
 import { lastRelease } from "../e2e/executable.ts";
 import { scopedTest } from "../e2e/scope.ts";
@@ -15,6 +16,7 @@ import { assertDatesWork, assertDeadlinesKept } from "./upgrade-deadlines.ts";
 import {
   assertFollows,
   mixVersions,
+  shardCounts,
   startScene,
   upgradeLastNode,
   whileServing,
@@ -31,6 +33,20 @@ async function assertIndexFollows({ nodes }: Cluster, cycle: number): Promise<vo
     await cycles.put(String(cycle), { cycle });
     assert.is(await byCycle.count({ start: 1 }), cycle, `node ${node.id}`);
   }
+}
+
+const note = object("note", { cycle: 0 }, {}, { version: 2, migrate: (stored: object) => stored });
+
+/** A node of 2.0.0 cannot list older states, and must still serve the index of a kind with `migrate`. */
+async function assertObjectIndexServes({ nodes }: Cluster, cycle: number): Promise<void> {
+  for (const node of nodes)
+    for (const keyspace of Object.keys(shardCounts)) {
+      using kv = connect(urlOfNode(node), { keyspace, discover: false, timeout: loadTimeoutMs });
+      const byCycle = kv.objects(note).index(["cycle"]);
+      if (cycle === 1) await byCycle.create();
+      await kv.put(`note/${cycle}`, JSON.stringify({ cycle }));
+      assert.is(await byCycle.count({ start: 1 }), cycle, `node ${node.id}, ${keyspace}`);
+    }
 }
 
 const byEmail = "/v1/indexes?prefix=member/&fields=email&unique=true";
@@ -77,6 +93,7 @@ scopedTest(
       await assertDeadlinesKept(scene);
       await assertDatesWork(scene);
       await assertIndexFollows(cluster, leader);
+      await assertObjectIndexServes(cluster, leader);
     }
     await assertUniqueIndexWorks(cluster);
     for (const each of [standby, oldStandby]) await assertShardsCaughtUp(each, cluster);
@@ -86,6 +103,7 @@ scopedTest(
     await whileServing(scope, scene, 9, [() => upgradeLastNode(scope, scene, 2)]);
     await assertDatesWork(scene);
     await assertIndexFollows(cluster, 3);
+    await assertObjectIndexServes(cluster, 3);
     await cluster.assertSameState();
     await assertShardsCaughtUp(standby, cluster);
   },
