@@ -1,8 +1,10 @@
 /** `migrateAll`, in simulated time. */
 
+import { Readable } from "node:stream";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KvError, type Client } from "../../../client/client.ts";
+import { migrateEach } from "../../../client/keys/migration.ts";
 import { tombstone } from "../../../client/objects/call-rows.ts";
 import { KindObjects } from "../../../client/objects/kind-objects.ts";
 import type { ObjectGuard } from "../../../client/objects/object-host.ts";
@@ -107,6 +109,22 @@ story("`migrate` runs under the guard of a service", async (kv) => {
   };
   await new KindObjects(kv, cents, { guard }).migrateAll();
   assert.equal(guarded, ["purse/a", "migrate"]);
+});
+
+test("an error advises to skip the object, unless the token lacks a right", async () => {
+  for (const code of ["duplicate", "forbidden"] as const) {
+    const stopped = migrateEach({
+      entries: Readable.from([{ key: "purse/a" }]),
+      prefix: "purse/",
+      togetherMax: 1,
+      skipAdvice: "skip it",
+      after: undefined,
+      counts: { stored: 0 },
+      migrateOne: () => Promise.reject(new KvError(code, "no")),
+      callAfter: () => "migrateAll()",
+    });
+    assert.is((await kvErrorOf(stopped)).message.includes("skip it"), code === "duplicate");
+  }
 });
 
 /** Each try gets more time, until one finds nothing to store. Resolves to the number of interruptions. */
