@@ -2,7 +2,7 @@
 
 import type { RecencyOptions } from "../requests/options.ts";
 import type { RequestPort } from "../requests/port.ts";
-import { jsonOf, notOfNode } from "../requests/reply.ts";
+import { isUnknownRoute, jsonOf, notOfNode } from "../requests/reply.ts";
 import { queryText, recencyParameters } from "../requests/request-parts.ts";
 import { isJsonRow, type JsonEntry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
@@ -18,7 +18,7 @@ export async function sendQuery(
   const path = `/v1/query${queryText({ prefix, ...recencyParameters(options) })}`;
   const reply = await read({ path, headers, body: JSON.stringify(query) }, options).catch(
     (error: unknown) => {
-      if (!KvError.is(error, "not_found") || !error.message.includes("no such path")) throw error;
+      if (!isUnknownRoute(error)) throw error;
       throw new KvError("not_found", "queries need nodes of kv 3.0 or later; upgrade all nodes");
     },
   );

@@ -14,7 +14,7 @@ import { onBehalfOf } from "../keys/own-writes.ts";
 import type { Reply } from "../requests/call.ts";
 import { abortedBy } from "../requests/limit.ts";
 import type { RequestPort } from "../requests/port.ts";
-import { headerOf, jsonOf, notOfNode, revisionOf } from "../requests/reply.ts";
+import { headerOf, isUnknownRoute, jsonOf, notOfNode, revisionOf } from "../requests/reply.ts";
 import { queryText, recencyParameters } from "../requests/request-parts.ts";
 import { onAbort } from "../values/abort-listeners.ts";
 import { entryOfJson, isJsonRow, type Entry } from "../values/entry.ts";
@@ -82,7 +82,7 @@ export const migrationCheck =
         if (!(await Promise.all(checks)).includes(false)) return reply;
       } catch (error) {
         // A node of 2.0.0 tracks no states.
-        if (KvError.is(error, "not_found") && error.message.includes("no such path")) return reply;
+        if (isUnknownRoute(error)) return reply;
         throw error;
       }
     }

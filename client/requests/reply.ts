@@ -16,6 +16,10 @@ export const headerOf = (
 export const notOfNode = (outcome?: "unknown"): KvError =>
   new KvError("protocol", "the answer is not one of this store; check the endpoints", { outcome });
 
+/** Whether the node lacks the route, as a node of an earlier release does. */
+export const isUnknownRoute = (error: unknown): boolean =>
+  KvError.is(error, "not_found") && error.message.includes("no such path");
+
 /** Returns the JSON object in the body, or an empty object if the body has none. */
 export const jsonOf = ({ bytes }: Reply): Readonly<Record<string, unknown>> =>
   objectIn(textOf(bytes));
