@@ -87,6 +87,8 @@ export interface WireQuery extends Defaults {
   readonly conditions?: boolean | undefined;
   /** At `scanMax` or at the limit of bytes, the page ends with `next` instead of failing. It needs a `limit`, and no `orderBy`. */
   readonly mayEndEarly?: boolean | undefined;
+  /** Indexed fields. The query fails if its defaults, types or foldings apply to one of them in any key, also outside of the result. */
+  readonly audit?: readonly string[] | undefined;
 }
 
 export interface Total {
@@ -264,10 +266,15 @@ export function fieldReader(field: string, defaults: Defaults = {}): Reader<Scal
   };
 }
 
-/** Tells whether the field or one of its elements is outside of its `storedTypes`. */
-export function otherTypeFinder(field: string, { storedTypes }: Defaults): Reader<boolean> {
-  const read = partReader(field, { storedTypes });
-  return (row, key) => [read(row, key)].flat(2).some((part) => part instanceof Unknown);
+/** Tells whether the field or one of its elements has an unknown default, is outside of its `storedTypes`, or is folded. */
+export function otherFormFinder(field: string, given: Defaults): Reader<boolean> {
+  const [readShown, readStored] = [partReader(field, given), partReader(field, {})];
+  return (row, key) => {
+    const stored = [readStored(row, key)].flat(2);
+    const differs = (part: unknown, at: number): boolean =>
+      part instanceof Unknown || (typeof part === "string" && part !== stored[at]);
+    return [readShown(row, key)].flat(2).some(differs);
+  };
 }
 
 const rankOf = (value: Scalar): number =>
@@ -601,6 +608,7 @@ const queryChecks: Checks = {
   scanMax: integerUpTo(Number.MAX_SAFE_INTEGER),
   conditions: flag,
   mayEndEarly: flag,
+  audit: fieldNames,
 };
 
 function checkParts(given: unknown, noun: string, checks: Checks): void {
@@ -617,7 +625,7 @@ function checkParts(given: unknown, noun: string, checks: Checks): void {
 /** The parts that would have no effect beside a part. */
 const exclusions = {
   totals: ["orderBy", "limit", "cursor", "mayEndEarly"],
-  conditions: ["cursor", "mayEndEarly"],
+  conditions: ["cursor", "mayEndEarly", "audit"],
   mayEndEarly: ["orderBy"],
 } as const;
 

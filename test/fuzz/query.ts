@@ -22,6 +22,7 @@ const parts = [
   "unknownDefaults",
   "storedTypes",
   "foldings",
+  "audit",
   "limit",
   "totals",
   "cursor",

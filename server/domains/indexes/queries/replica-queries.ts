@@ -2,7 +2,7 @@
 
 import { queryLimits, UnknownDefault } from "../../../../client/wire/query.ts";
 import { must } from "../../../base/assert.ts";
-import type { Failure, Result } from "../../../store/failure.ts";
+import { conflict, type Failure, type Result } from "../../../store/failure.ts";
 import type { FieldIndex } from "../state/index-list.ts";
 import {
   advisedIndex,
@@ -24,7 +24,7 @@ import {
   type Scanned,
 } from "./scan.ts";
 import { mayStray } from "./strays.ts";
-import { typesOfField, type TypeAudit, type TypeAudits } from "./type-audits.ts";
+import { formsOfField, typesOfField, type TypeAudit, type TypeAudits } from "./type-audits.ts";
 
 export interface Found extends Scanned {
   readonly index: FieldIndex | null;
@@ -55,6 +55,10 @@ export async function findMatches(
   query: PrefixQuery,
   options: FindOptions,
 ): Promise<Result<Found> | AdvisedFailure> {
+  for (const field of query.audit ?? []) {
+    const failure = await auditOf(field, query, options);
+    if (failure !== null) return failure;
+  }
   const asked = query.scanMax ?? queryLimits.scanned;
   const scanMax = query.conditions
     ? Math.min(asked, queryLimits.scannedInTransaction)
@@ -72,6 +76,24 @@ export async function findMatches(
   if (found.revision < options.minRevision) return replacedState;
   const advised = found.scanned > adviceKeysMin ? missingIndex(query, plan, options) : undefined;
   return { ...found, index: plan.index, advisedIndex: advised };
+}
+
+/** Null if each key stores the field as the query sees it. */
+async function auditOf(field: string, query: PrefixQuery, { indexes, audits }: FindOptions) {
+  const name = JSON.stringify(field);
+  const index = indexes.find(({ fields }) => fields.includes(field));
+  if (index === undefined || audits === undefined)
+    return conflict(`no ready index has the field ${name}; create such an index`, "audit");
+  for (;;) {
+    const opened = audits.of(index, field, formsOfField(field, query));
+    if (!opened.ok) return opened;
+    const { audit } = opened;
+    const failure = await audit.read();
+    if (failure !== null || audit.isClean) return failure;
+    if (audit.found === undefined) continue;
+    const detail = `the value of ${JSON.stringify(audit.found)} stores the field ${name} otherwise than the query sees it; write the value again`;
+    return conflict(detail, "audit");
+  }
 }
 
 type Options = FindOptions & ScanOptions;
@@ -103,7 +125,7 @@ async function scanOfBestPlan(
       const opened = must(audits, "a plan uses no unsure field").of(
         plan.index as FieldIndex,
         field,
-        query,
+        { storedTypes: typesOfField(field, query) },
       );
       if (!opened.ok) return { plan, found: opened, olderValue };
       needed.push(opened.audit);

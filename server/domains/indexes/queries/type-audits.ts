@@ -8,12 +8,15 @@
  *   2. It reads the index once, in slices. It reads the values only where the entries do not tell.
  *   3. It keeps some keys with such a value, and pauses when it has enough. After their repair, it continues.
  *
+ * For the part `audit` of a query, a missing field with a default and a text that is folded count as another type too.
+ *
  * An audit is in the memory of one replica. It outlasts the query that has started it, so a retry need not begin again.
  */
 
 import {
   fitsTypes,
-  otherTypeFinder,
+  foldingsOf,
+  otherFormFinder,
   storedTypesOf,
   type Defaults,
   type StoredType,
@@ -51,6 +54,20 @@ export function typesOfField(field: string, query: Defaults): Defaults["storedTy
   return found.length > 0 ? Object.fromEntries(found) : undefined;
 }
 
+/** The types, foldings and defaults that concern a field of an index. */
+export function formsOfField(field: string, query: Defaults): Defaults {
+  const [foldings, path] = [foldingsOf(field, query), `${field.replaceAll("[]", "")}.`];
+  const names = new Set([...Object.keys(query.defaults ?? {}), ...(query.unknownDefaults ?? [])]);
+  const unknownDefaults = [...names].filter((name) =>
+    path.startsWith(`${name.replaceAll("[]", "")}.`),
+  );
+  return {
+    storedTypes: typesOfField(field, query),
+    ...(foldings && { foldings: { [field]: foldings } }),
+    ...(unknownDefaults.length > 0 && { unknownDefaults }),
+  };
+}
+
 export class TypeAudits {
   readonly #access: ScanAccess;
   /** The audit that was used last is the last. */
@@ -60,13 +77,12 @@ export class TypeAudits {
     this.#access = access;
   }
 
-  of(index: FieldIndex, field: string, query: Defaults): Result<{ readonly audit: TypeAudit }> {
-    const storedTypes = typesOfField(field, query);
-    const name = JSON.stringify([index.id, field, storedTypes]);
+  of(index: FieldIndex, field: string, forms: Defaults): Result<{ readonly audit: TypeAudit }> {
+    const name = JSON.stringify([index.id, field, forms]);
     let audit = this.#audits.get(name);
     this.#audits.delete(name);
     if (audit?.isValid !== true) {
-      audit = new TypeAudit(this.#access, index, field, { storedTypes });
+      audit = new TypeAudit(this.#access, index, field, forms);
       const failure = audit.start();
       if (failure !== null) return failure;
     }
@@ -84,10 +100,10 @@ export class TypeAudit implements KeyFollower {
   readonly field: string;
   readonly #access: ScanAccess;
   readonly #index: FieldIndex;
-  readonly #hasOtherType: ReturnType<typeof otherTypeFinder>;
-  /** Undefined for the types of elements. No entry tells all of them, so the audit reads the keys. */
+  readonly #hasOtherType: ReturnType<typeof otherFormFinder>;
+  /** Undefined for elements, foldings and defaults. No entry tells all of them, so the audit reads the keys. */
   readonly #types: readonly StoredType[] | undefined;
-  /** A value without the name of the field needs no parsing. */
+  /** A value without the name of the field needs no parsing, unless the field has a default. */
   readonly #names: readonly Uint8Array[];
   readonly #whole: KeyRange;
   /** The keys with another type. Each further such key is in `#left`. */
@@ -103,12 +119,12 @@ export class TypeAudit implements KeyFollower {
     this.field = field;
     this.#access = access;
     this.#index = index;
-    this.#names = field.replaceAll("[]", "").split(".").slice(-1).map(quotedBytesOf);
-    this.#hasOtherType = otherTypeFinder(field.replace(/\[\]$/, ""), given);
-    this.#types =
-      field.includes("[]") || storedTypesOf(`${field}[]`, given)
-        ? undefined
-        : storedTypesOf(field, given);
+    const names = given.unknownDefaults ? [] : field.replaceAll("[]", "").split(".").slice(-1);
+    this.#names = names.map(quotedBytesOf);
+    this.#hasOtherType = otherFormFinder(field.replace(/\[\]$/, ""), given);
+    const hasElements = field.includes("[]") || storedTypesOf(`${field}[]`, given);
+    const needsKeys = hasElements || given.foldings || given.unknownDefaults;
+    this.#types = needsKeys ? undefined : storedTypesOf(field, given);
     this.#whole = this.#left = this.#types
       ? entryRange(index.id, { equals: [] })
       : rangeOf({ prefix: index.prefix });

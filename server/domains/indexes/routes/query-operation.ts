@@ -115,6 +115,10 @@ const queryBodyFields = {
   ),
   tellsMore: optionalField(v.boolean(), "With false, the scan ends when the page is full."),
   mayEndEarly: optionalField(v.boolean(), "A page may be short, and does not fail at `scanMax`."),
+  audit: optionalField(
+    texts,
+    "Indexed fields. The query fails if its defaults, types or foldings apply to one of them in any key.",
+  ),
   conditions: optionalField(v.boolean(), "Returns the conditions for a transaction."),
 };
 
@@ -146,7 +150,7 @@ export const runQuery = operation({
   body: { component: "Query", fields: queryBodyFields, parse: queryInBody },
   answer: recentKind("The matches, or their totals.", responseSchema),
   errors: {
-    409: "A value lacks a field of `unknownDefaults` or `required`, or does not fit `storedTypes`, `orderBy`, `by` or `sum`.",
+    409: "A value lacks a field of `unknownDefaults` or `required`, or does not fit `storedTypes`, `audit`, `orderBy`, `by` or `sum`.",
     413: "The query reads more than `scanMax` keys, or its result is too large.",
   },
   rightKind: "read",
