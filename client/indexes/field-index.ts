@@ -28,6 +28,7 @@ import {
   type Page,
   type RowFilter,
 } from "../keys/listing.ts";
+import { onBehalfOf } from "../keys/own-writes.ts";
 import { sendQuery } from "../keys/send-query.ts";
 import { plainView } from "../keys/transaction.ts";
 import { listingOfTx, type TxListOptions, type TxSource } from "../keys/tx.ts";
@@ -62,6 +63,7 @@ import {
 } from "./index-parameters.ts";
 import type { GivenSelection, IndexDefinition } from "./index-parameters.ts";
 import { mergedPages, type MergeOrder } from "./merged-pages.ts";
+import { protectOlderHolders, type OlderForms } from "./older-holders.ts";
 import { filterOfRepeats } from "./repeated-keys.ts";
 import type { Speller, UnfitFields } from "./spellings.ts";
 import {
@@ -131,7 +133,7 @@ export interface IndexListing<Item> extends ItemListing<Item> {
 }
 
 export interface IndexPort extends RequestPort {
-  readonly keys: Pick<KeyCalls, "list" | "count" | "get" | "txn" | "query">;
+  readonly keys: Pick<KeyCalls, "list" | "count" | "get" | "getMany" | "txn" | "query" | "checks">;
   readonly timeoutMs: number;
   /** See `Connections.origin`. */
   readonly origin: object;
@@ -154,6 +156,7 @@ interface ClientDefinition extends IndexDefinition, UnfitFields {
   readonly isOfObjects?: boolean;
   /** Undefined if reads return all fields as they are stored. */
   readonly check: FieldCheck | undefined;
+  readonly forms: OlderForms;
   /** Undefined if writes store all fields as they are given. */
   readonly speller?: Speller | undefined;
   /** The defaults that the schema gives these fields. */
@@ -192,6 +195,8 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
    *
    * Before it creates an index, it reads all keys. If one stores a field otherwise than it is read, it rejects with `conflict`,
    * and names the `migrateAll` that repairs the keys. A constant default needs no repair, unless the index is unique or of an array. If neither the schema nor a key has a field, it rejects with `bad_request`.
+   *
+   * If a unique index exists and has such keys, this client afterwards rejects writes of the values that they show.
    */
   async create(options: IndexCreateOptions = {}): Promise<{ readonly created: boolean }> {
     const { wait, signal } = checkOptions("index.create", options);
@@ -212,18 +217,22 @@ export class FieldIndex<Item, Values extends readonly unknown[] = readonly Field
 
   /** It does not wait for earlier writes, because the function of an `update` may call `create`. */
   async #checkStored(call: CallOptions): Promise<void> {
-    const { check, bareArray } = this.#definition;
-    const exists = async () => ((await this.status(call))?.state ?? "dropping") !== "dropping";
-    if (check === undefined || (await exists())) return;
+    const [port, definition] = [this.#port, this.#definition];
+    const { check, bareArray, forms } = definition;
+    if (check === undefined) return;
+    const exists = async (options = call) =>
+      ((await this.status(options))?.state ?? "dropping") !== "dropping";
+    if (await exists()) {
+      const index = { port, definition, forms, exists };
+      // Its reads decide nothing in a transaction.
+      if (definition.unique) await onBehalfOf(undefined, () => protectOlderHolders(index, call));
+      return;
+    }
     if (bareArray !== undefined) {
       const detail = `\`${bareArray}\` is an array, which an index has as null; use ${bareArray}[] for its elements`;
       throw badArgument(detail, "fields");
     }
-    const entries = coveredEntries(
-      (page) => pagesOf(this.#port.read, page),
-      this.#definition,
-      call,
-    );
+    const entries = coveredEntries((page) => pagesOf(port.read, page), definition, call);
     const defaults = await this.#appliedDefaults(call);
     // A schema may hide a field that another program stores.
     let unknown = this.#definition.undeclared ?? [];

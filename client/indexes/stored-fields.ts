@@ -91,10 +91,16 @@ export function fieldAt(whole: unknown, field: string): unknown {
 
 /** The value that an index has for a field. For an array, it is a text that is equal for equal sets of elements. */
 export function indexedAt(whole: unknown, field: string): FieldValue {
+  if (!field.includes("[]")) return indexedFormOf(fieldAt(whole, field));
+  const elements = indexedValuesAt(whole, field).map((each) => JSON.stringify(each));
+  return [...new Set(elements)].sort().join();
+}
+
+/** The value or the elements that an index has for a field, without null. */
+export function indexedValuesAt(whole: unknown, field: string): FieldValue[] {
   const part = fieldAt(whole, field);
-  if (!field.includes("[]")) return indexedFormOf(part);
-  const elements = ((part ?? []) as unknown[]).map(indexedFormOf).filter((each) => each !== null);
-  return [...new Set(elements.map((each) => JSON.stringify(each)))].sort().join();
+  const parts = field.includes("[]") ? ((part ?? []) as unknown[]) : [part];
+  return parts.map(indexedFormOf).filter((each) => each !== null);
 }
 
 /** Whether an index has another value than null, or an element, for the field. */

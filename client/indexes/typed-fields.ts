@@ -23,6 +23,7 @@ import type { Defaults } from "../wire/query.ts";
 import { parseExactJson, stringifyJson } from "../wire/users-json.ts";
 import { defaultsAt, shownAt } from "./index-defaults.ts";
 import type { IndexDefinition } from "./index-parameters.ts";
+import type { JsonOfField } from "./older-holders.ts";
 import { fieldAt, indexedAt, indexedJsonIn, type FieldCheck } from "./stored-fields.ts";
 
 type Stored = Pick<Entry, "key" | "value">;
@@ -72,6 +73,17 @@ export class TypedFields<T> {
     if (defaultsAt(field, given).includes(undefined)) return false;
     const shown = indexedAt(indexedJsonIn(forms.shown), field);
     return shown !== null && shownAt(indexedJsonIn(forms.stored), field, given) === shown;
+  }
+
+  /** See `OlderForms.shown`. */
+  shown(entry: Stored): JsonOfField | null {
+    const comparison = this.#compare(entry);
+    if (comparison === null) return null;
+    const { missed, shown } = comparison;
+    // No write can store a form that the next read would change again.
+    if (missed.length > 0 && this.#compare({ key: entry.key, value: shown })?.missed.length !== 0)
+      return null;
+    return (field) => indexedJsonIn(missed.includes(field) ? shown : entry.value);
   }
 
   /** The text of the call that repairs these fields. */

@@ -10,9 +10,7 @@
 import { itemListing, type ItemListing } from "../requests/item-listing.ts";
 import { FieldIndex } from "../indexes/field-index.ts";
 import type { FieldValues, IndexFields } from "../indexes/field-types.ts";
-import { HiddenDefaults, type ValueReader } from "../indexes/hidden-defaults.ts";
 import { indexDefinition, type IndexOptions } from "../indexes/index-parameters.ts";
-import { indexedAt, indexedJsonIn, isFinal, type FieldCheck } from "../indexes/stored-fields.ts";
 import { checkListLimit, type Listing } from "../keys/listing.ts";
 import { checkOptions } from "../requests/option-checks.ts";
 import {
@@ -21,9 +19,8 @@ import {
   type CallOptions,
   type ListOptions,
 } from "../requests/options.ts";
-import { textOf } from "../values/bytes.ts";
 import type { Entry } from "../values/entry.ts";
-import { badArgument, KvError } from "../values/error.ts";
+import { badArgument } from "../values/error.ts";
 import { compareAsNodes } from "../wire/key-order.ts";
 import {
   commitPlan,
@@ -40,13 +37,12 @@ import {
   type PlanClient,
 } from "./call-rows.ts";
 import { discardCall } from "./discard.ts";
+import { IndexedStates } from "./indexed-states.ts";
 import type { Kind, RowsOptions } from "./kind.ts";
 import { migrateAll, type MigrateAllOptions, type MigrationCounts } from "./migrate-all.ts";
-import { migrationCheck } from "./migrated-fields.ts";
 import { idProblem, kindNameProblem } from "./object-id.ts";
 import { deleteObject } from "./purge.ts";
 import { rowBounds } from "./row-listing.ts";
-import { stateDefaults } from "./state-defaults.ts";
 import { stateIn, type StateReader } from "./stored-state.ts";
 
 export interface ListedObject<S> {
@@ -163,41 +159,12 @@ export class KindObjects<S = Readonly<Record<string, unknown>>> {
     const { unique } = checkOptions("objects.index", indexOptions);
     // The keys of rows, results and alarms have a further slash.
     const definition = indexDefinition(prefix, fields, { flat: true, unique });
-    const read = ({ key, value }: Pick<Entry, "key" | "value">, options: CallOptions) =>
-      stateIn(this.#reader, { key, json: textOf(value) }, (other) => this.#kv.get(other, options));
-    const remedy = "when all processes have the new code, call objects(kind).migrateAll()";
-    const problem = `so the index would miss it; ${remedy}`;
-    const differingField = ({ value }: Entry, state: unknown): string | undefined => {
-      const stored = indexedJsonIn(value);
-      const differs = (field: string) => indexedAt(state, field) !== indexedAt(stored, field);
-      return state === null ? undefined : definition.fields.find(differs);
-    };
-    const check: FieldCheck = async (entry, options) => {
-      const field = differingField(entry, await read(entry, options));
-      return field === undefined ? null : { field, remedy };
-    };
-    const checkShown = (entry: Entry, state: unknown): void => {
-      const [{ key }, field] = [entry, differingField(entry, state)];
-      if (field === undefined) return;
-      const detail = `${key} stores \`${field}\` otherwise than it is read, ${problem}`;
-      throw new KvError("conflict", detail, { field: "fields", key });
-    };
-    const compare = async (entry: Entry) => checkShown(entry, await read(entry, {}));
-    const { kind } = this.#reader;
-    const reader: ValueReader = { code: kind, read, problemOf: () => problem };
-    const isMigrated = kind.migrate && !definition.fields.every((field) => isFinal(kind, field));
-    const checked = {
-      ...definition,
-      isOfObjects: true,
-      check: this.#hasCode ? check : undefined,
-      hidden: new HiddenDefaults(reader, definition, () => stateDefaults(kind)),
-      migration: isMigrated ? migrationCheck({ kind, definition, compare }) : undefined,
-    };
+    const states = new IndexedStates(this.#reader, definition, this.#kv);
+    const checks = states.checks;
+    const checked = { ...definition, ...checks, check: this.#hasCode ? checks.check : undefined };
     return new FieldIndex(this.#kv, checked, async (entry, options) => {
-      const state = await read(entry, options);
+      const state = await states.listed(entry, options);
       if (state === null) return null;
-      // `finalFields` may be wrong, and `migrate` may have another result than in the comparison.
-      if (kind.migrate) checkShown(entry, state);
       return {
         id: entry.key.slice(prefix.length),
         state: state as State,

@@ -6,6 +6,8 @@
  *   2. It asks each shard for the states of older versions up to the revision of that page, and compares them. It remembers its
  *      place, so after one scan it compares only later writes (`server/domains/indexes/store/older-states.ts`).
  *   3. A scan may miss a state that was replaced after the page. So after a scan, the client reads the page again.
+ *
+ * If `migrate` has read the clock for a state, its next result may differ. The client compares such a *timed* state before each page.
  */
 
 import type { IndexPort, PageCheck } from "../indexes/field-index.ts";
@@ -25,8 +27,8 @@ import type { Kind } from "./kind.ts";
 interface Migration {
   readonly kind: Pick<Kind, "version">;
   readonly definition: IndexDefinition;
-  /** Rejects with `conflict` if the index has other fields than a read of the state shows. */
-  readonly compare: (entry: Entry) => Promise<void>;
+  /** Rejects with `conflict` if the index has other fields than a read of the state shows. True if `migrate` has read the clock. */
+  readonly compare: (entry: Entry) => Promise<boolean>;
 }
 
 interface Place {
@@ -44,6 +46,8 @@ interface Progress {
   scans: number;
   /** The `trackedSinceMs` of each node that has responded. */
   readonly trackers: Set<unknown>;
+  /** The revisions of the timed states, by key. */
+  readonly timed: Map<string, number>;
   /** The request in flight of each client. All its reads wait for that one. */
   readonly steps: Map<RequestPort, Promise<void>>;
 }
@@ -52,6 +56,7 @@ const beginning: Place = { from: 0, through: 0 };
 
 /** The scans during one read. The first request to each node begins one, and a cluster has at most seven voters. */
 const scansMax = 10;
+const timedMax = 1_000;
 
 /** A program may make the index anew for each read. So its progress is kept by the origin of the client, by kind and by name. */
 const known = new WeakMap<object, WeakMap<object, Map<string, Progress>>>();
@@ -63,7 +68,13 @@ function progressOf({ port, kind, definition, revision }: Step, reply: Reply): P
   const shard = [headerOf(reply, keyspaceHeader), shardOfRevision(revision)];
   const name = [...shard, ...definition.fields].join();
   if (!byName.has(name))
-    byName.set(name, { place: beginning, scans: 0, trackers: new Set(), steps: new Map() });
+    byName.set(name, {
+      place: beginning,
+      scans: 0,
+      trackers: new Set(),
+      timed: new Map(),
+      steps: new Map(),
+    });
   return byName.get(name) as Progress;
 }
 
@@ -71,12 +82,16 @@ export const migrationCheck =
   (migration: Migration): PageCheck =>
   (port, read) =>
   async (request, options) => {
-    for (let tries = 0; tries < scansMax; tries++) {
+    for (let tries = 0; tries <= scansMax; tries++) {
       const reply = await read(request, options);
       const revisions = headerOf(reply, "x-kv-revisions")?.split(",") ?? [revisionOf(reply)];
-      const checks = revisions.map((revision) => {
+      const checks = revisions.map(async (revision) => {
         const step = { ...migration, port, revision: Number(revision) };
-        return covers(progressOf(step, reply), step, options.signal);
+        const progress = progressOf(step, reply);
+        // Only the first response tells the keyspace and the shards.
+        const isEarly = tries === 0 && progress.timed.size > 0;
+        if (isEarly) await compareTimed(progress, step, options.signal);
+        return (await covers(progress, step, options.signal)) && !isEarly;
       });
       try {
         if (!(await Promise.all(checks)).includes(false)) return reply;
@@ -102,6 +117,29 @@ interface Step extends Migration {
   readonly port: IndexPort;
   /** The revision of a page of the index. */
   readonly revision: number;
+}
+
+async function compareTimed({ timed }: Progress, step: Step, signal: AbortSignal | undefined) {
+  const keys = [...timed.keys()];
+  const recency = { level: "local", minRevision: step.revision, signal } as const;
+  const entries = await step.port.keys.getMany(keys, recency);
+  const checks = keys.map(async (key, at) => {
+    const isTimed = entries[at] !== undefined && (await step.compare(entries[at]));
+    // Another read may have met a later write of older code.
+    if (!isTimed && (timed.get(key) ?? 0) <= step.revision) timed.delete(key);
+  });
+  await Promise.all(checks);
+}
+
+async function compareFirst({ timed }: Progress, step: Step, entry: Entry): Promise<void> {
+  if (!(await step.compare(entry))) return;
+  const { key, revision } = entry;
+  if (timed.has(key) || timed.size < timedMax)
+    return void timed.set(key, Math.max(revision, timed.get(key) ?? 0));
+  const { prefix, fields } = step.definition;
+  const advice = `when all processes have the new code, call objects(kind).migrateAll(), or, if \`migrate\` keeps these fields, give the kind the option finalFields: ${JSON.stringify(fields)}`;
+  const detail = `\`migrate\` reads the clock for more than ${timedMax} states of ${prefix}, so the index could miss them later; ${advice}`;
+  throw new KvError("conflict", detail, { field: "fields", key });
 }
 
 /** False if the page is older than a scan. Each page costs a request, because only a response tells of a restart. */
@@ -134,7 +172,9 @@ async function advance(progress: Progress, step: Step): Promise<void> {
     throw error;
   });
   const [ofWrites, ofRows] = await Promise.allSettled(
-    [page.writes ?? [], page.rows].map((entries) => Promise.all(entries.map(step.compare))),
+    [page.writes ?? [], page.rows].map((entries) =>
+      Promise.all(entries.map((entry) => compareFirst(progress, step, entry))),
+    ),
   );
   if (progress.place !== place) return;
   const isFirst = page.writes === undefined;

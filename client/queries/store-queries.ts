@@ -30,6 +30,7 @@ import { isSchema } from "../values/schema.ts";
 import { folderOf, type Folding } from "../wire/foldings.ts";
 import { BadQuery, keyField, parseQuery } from "../wire/query.ts";
 import type {
+  Defaults,
   JsonObject,
   Order,
   QueryResponse,
@@ -182,6 +183,13 @@ export class StoreQueries<Item> {
     const subject = `a query of ${JSON.stringify(this.prefix)} has scanned ${scanned} keys`;
     port.warn(`${subject}; call ${call} on the store, or set \`scanMax\``);
     return response;
+  }
+
+  /** The defaults, types and foldings that a query of these fields sends. Rejects if the nodes cannot follow a read. */
+  async formsOf(fields: readonly string[], read: RecencyOptions): Promise<Defaults> {
+    const forms = new Map(fields.map((field) => [field, this.#formOf(field, read)]));
+    await Promise.all(forms.values());
+    return { ...this.defaults.of(fields), ...(await olderFormsOf(forms, [])) };
   }
 
   #itemOf(row: JsonEntry): Item & object {

@@ -78,7 +78,7 @@ export interface Duplicate {
   readonly fields: readonly string[];
   /** The key that was not written, or at which the build has stopped. */
   readonly key: string;
-  /** One value for each field. Texts are cut at 256 code points. A blocked build does not report them. */
+  /** One value for each field. The nodes cut texts at 256 code points. A blocked build does not report them. */
   readonly values?: readonly (boolean | number | string)[];
   /** The key that has the values. Missing unless the token may read it. */
   readonly holder?: string;

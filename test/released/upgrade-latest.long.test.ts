@@ -2,8 +2,10 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { z } from "zod";
 import { connect, json } from "../../client/client.ts";
 import { object } from "../../client/objects/object.ts";
+import { kvErrorOf } from "../client/errors.ts";
 import type { Cluster } from "../e2e/cluster.ts";
 import { lastRelease } from "../e2e/executable.ts";
 import { scopedTest } from "../e2e/scope.ts";
@@ -77,6 +79,15 @@ async function assertUniqueIndexWorks(cluster: Cluster): Promise<void> {
   for (const node of cluster.nodes)
     statuses.push(await statusOf(node, `/v1/kv/member/${node.id}`, { email: "a@x" }));
   assert.equal(statuses, [201, 409, 409]);
+  // A node of 2.0.0 has no audit, so the client reads the keys.
+  assert.is(await statusOf(first, "/v1/kv/member/old", { email: "B@x" }), 201);
+  for (const node of cluster.nodes) {
+    using kv = connect(urlOfNode(node), { discover: false, timeout: loadTimeoutMs });
+    const members = kv.typed(json(z.object({ email: z.string().toLowerCase() })), "member/");
+    await members.index(["email"], { unique: true }).create();
+    const { duplicate } = await kvErrorOf(members.put("new", { email: "b@x" }));
+    assert.is(duplicate?.holder, "member/old", `node ${node.id}`);
+  }
 }
 
 scopedTest(

@@ -197,6 +197,59 @@ story("a `migrate` that throws rejects the read, and names the object", async (k
   assert.match((await kvErrorOf(index.count(ada))).message, "`migrate` has failed for task/a");
 });
 
+const clocks: Record<string, () => number> = {
+  "Date.now()": () => Date.now(),
+  "new Date()": () => new Date().getTime(),
+  "Date()": () => Date.parse(Date()),
+};
+
+for (const [name, readClock] of Object.entries(clocks)) {
+  story(`a field that \`migrate\` changes with ${name} rejects a later read`, async (kv) => {
+    let untilMs = Infinity;
+    const timed = (state: object) => (readClock() > untilMs ? { ...state, owner: "ada" } : state);
+    const kind = { ...task, migrate: timed };
+    const [index, date] = [await byOwner(kv, kind), Date];
+    await putOld(kv, "a", { owner: "bob" });
+    assert.is(await index.count(ada), 0);
+    untilMs = 0;
+    assert.is((await kvErrorOf(index.count(ada))).key, "task/a");
+    await kv.objects(kind).migrateAll();
+    assert.equal(await allOf(index.keys(ada)), ["a"]);
+    assert.is(Date, date);
+  });
+}
+
+story(
+  "a `migrate` may read the clock for another field, in at most 1,000 states",
+  async (kv, lab) => {
+    const kind = { ...task, migrate: (state: object) => ({ ...state, seenMs: Date.now() }) };
+    const index = await byOwner(kv, kind);
+    await putMany(kv, lab, 1_000, { owner: "ada" });
+    assert.equal(await lab.times(3, () => index.count(ada)), [1_000, 1_000, 1_000]);
+    await putOld(kv, "late", { owner: "ada" });
+    const { code, message } = await kvErrorOf(index.count(ada));
+    assert.is(code, "conflict");
+    assert.match(message, /reads the clock.*finalFields: \["owner"\]/);
+    await kv.objects(kind).migrateAll();
+    assert.is(await index.count(ada), 1_001);
+    const paths = watchReads(kv);
+    await index.count(ada);
+    assert.equal(paths, ["/v1/indexes/rows", "/v1/indexes/older-states"]);
+  },
+);
+
+story("a `migrate` that converts a stored date does not read the clock", async (kv, lab) => {
+  const converted = (state: { at: number; owner: string }) => ({
+    ...migrate(state),
+    at: new Date(state.at).toJSON(),
+  });
+  const index = await byOwner(kv, { ...task, migrate: converted });
+  await putOld(kv, "a", { owner: "ada", at: 0 });
+  await index.count(ada);
+  migrations = 0;
+  assert.equal([await lab.times(2, () => index.count(ada)), migrations], [[1, 1], 0]);
+});
+
 story("an aborted read does not end the check of another read", async (kv, lab) => {
   const index = await byOwner(kv);
   await putMany(kv, lab, 1_100, { owner: "ada" });
