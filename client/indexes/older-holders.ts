@@ -3,18 +3,20 @@
  * key is an *older holder* of "ada". The nodes cannot run the code, so the client protects such a value:
  *
  *   1. `create` of an existing unique index asks whether a key stores a field otherwise than it is read. Usually no key does.
- *   2. Otherwise, or if the nodes cannot tell, it reads all keys once, and remembers the older holders.
+ *   2. Otherwise, or if the nodes cannot tell, it reads all keys, and remembers the older holders.
  *   3. Before this client puts a remembered value, it reads the holder again. If that still shows the value, the put rejects.
+ *
+ * Code without the new rule can write a duplicate at any time. A value that it stores after `create` is unknown until the next `create`.
  *
  * A *claim* is one combination of values without a null, as in `server/domains/indexes/state/strict-indexes.ts`.
  */
 
 import { textOfKey } from "../keys/call-order.ts";
-import type { WriteCheck } from "../keys/key-calls.ts";
 import { pagesOf } from "../keys/listing.ts";
 import { withOnlyKeys } from "../keys/only-keys.ts";
-import { onBehalfOf, writesOf } from "../keys/own-writes.ts";
+import { writesOf } from "../keys/own-writes.ts";
 import { sendQuery } from "../keys/send-query.ts";
+import type { ReadNow, WriteCheck } from "../keys/write-checks.ts";
 import type { CallOptions } from "../requests/options.ts";
 import { bytesOfJson, type Entry, type JsonEntry } from "../values/entry.ts";
 import { KvError } from "../values/error.ts";
@@ -30,8 +32,6 @@ export type JsonOfField = (field: string) => unknown;
 
 /** Tells how the program reads the keys of an index. */
 export interface OlderForms {
-  /** The schema, the codec or the kind. */
-  readonly code: object;
   /** The call that stores the fields as they are read. */
   readonly repair: string;
   /** What the nodes must know to find a key that stores a field otherwise than it is read. Rejects if they cannot. */
@@ -47,24 +47,24 @@ interface UniqueIndex {
   exists(call: CallOptions): Promise<boolean>;
 }
 
-type Read = Parameters<NonNullable<ReturnType<WriteCheck>>>[0];
+/** A put of a value that older keys have shown. */
+interface Claimed {
+  readonly key: string;
+  readonly claim: string;
+  readonly holders: readonly string[];
+}
 
 /** The characters of the remembered claims and keys of one index, and the memory of one holder beside them. */
 const [charactersMax, holderOverhead] = [16 << 20, 100];
 
-/** The indexes whose keys a client has read, by code. A program may call `create` for each request. */
-const scanned = new WeakMap<object, WeakMap<IndexPort, Set<string>>>();
-
 export async function protectOlderHolders(index: UniqueIndex, call: CallOptions): Promise<void> {
-  const { port, definition, forms } = index;
-  const name = JSON.stringify([definition.prefix, definition.fields, definition.flat]);
-  if (scanned.get(forms.code)?.get(port)?.has(name) === true) return;
   if (await isStoredAsRead(index, call)) return;
-  const holders = await OlderHolders.of(index, call, () => port.keys.checks.delete(name));
-  if (!holders.isEmpty) port.keys.checks.set(name, holders.check);
-  const byPort = scanned.get(forms.code) ?? new WeakMap<IndexPort, Set<string>>();
-  scanned.set(forms.code, byPort.set(port, new Set(byPort.get(port)).add(name)));
+  const holders = await OlderHolders.of(index, call);
+  if (!holders.isEmpty) index.port.keys.checks.set(nameOf(index), holders.check);
 }
+
+const nameOf = ({ definition: { prefix, fields, flat } }: UniqueIndex): string =>
+  JSON.stringify([prefix, fields, flat]);
 
 /** False also if the nodes cannot tell, or not in time. */
 async function isStoredAsRead({ port, definition, forms }: UniqueIndex, call: CallOptions) {
@@ -84,18 +84,15 @@ async function isStoredAsRead({ port, definition, forms }: UniqueIndex, call: Ca
 
 class OlderHolders {
   readonly #index: UniqueIndex;
-  readonly #end: () => void;
   /** The keys, by the JSON of their claims. */
   readonly #holders = new Map<string, string[]>();
 
-  private constructor(index: UniqueIndex, end: () => void) {
+  private constructor(index: UniqueIndex) {
     this.#index = index;
-    this.#end = end;
   }
 
-  /** `end` is called if the index turns out to be dropped. */
-  static async of(index: UniqueIndex, call: CallOptions, end: () => void): Promise<OlderHolders> {
-    const [found, { port, definition, forms }] = [new OlderHolders(index, end), index];
+  static async of(index: UniqueIndex, call: CallOptions): Promise<OlderHolders> {
+    const [found, { port, definition, forms }] = [new OlderHolders(index), index];
     const entries = coveredEntries(
       (page) => pagesOf(port.read, withOnlyKeys(page)),
       definition,
@@ -124,48 +121,44 @@ class OlderHolders {
 
   readonly check: WriteCheck = (operations) => {
     const { prefix, flat } = this.#index.definition;
-    const claimed = (operations as (JsonEntry & { op: string })[]).flatMap((put) => {
+    const isWrittenFrom = (start: number, key: string): boolean =>
+      writesOf({ if: [], then: operations.slice(start), else: [] }).some(({ keys }) =>
+        typeof keys === "string" ? keys === key : isSelected(key, keys),
+      );
+    const claimed = (operations as (JsonEntry & { op: string })[]).flatMap((put, at) => {
       const key = textOfKey(put.key);
       if (put.op !== "put" || !key.startsWith(prefix)) return [];
       if (flat && key.includes("/", prefix.length)) return [];
-      // A key may keep the value that it shows.
-      return [...this.#storedClaims(bytesOfJson(put))]
-        .filter((claim) => this.#holders.get(claim)?.includes(key) === false)
-        .map((claim) => ({ key, claim }));
+      return [...this.#storedClaims(bytesOfJson(put))].flatMap((claim): Claimed[] => {
+        const holders = this.#holders.get(claim);
+        // A key may keep the value that it shows, and only the state after the transaction counts.
+        if (holders === undefined || holders.includes(key) || isWrittenFrom(at + 1, key)) return [];
+        return [{ key, claim, holders: holders.filter((holder) => !isWrittenFrom(0, holder)) }];
+      });
     });
     if (claimed.length === 0) return undefined;
-    const written = writesOf({ if: [], then: operations, else: [] });
-    const isKept = (holder: string): boolean =>
-      !written.some(({ keys }) =>
-        typeof keys === "string" ? keys === holder : isSelected(holder, keys),
-      );
-    return (read, call) =>
-      // These reads decide nothing in a transaction whose function makes the write.
-      onBehalfOf(undefined, async () => {
-        for (const { key, claim } of claimed) {
-          const holders = this.#holders.get(claim)?.filter(isKept) ?? [];
-          await this.#verify({ key, claim, holders }, read, call);
-        }
-      });
+    return async (read, call) => {
+      for (const each of claimed) {
+        const holder = await this.#holderOf(each, read, call);
+        if (holder === undefined) continue;
+        if (await this.#index.exists(call))
+          return duplicateOf(each, holder, this.#index.definition);
+        this.#index.port.keys.checks.delete(nameOf(this.#index));
+        break;
+      }
+      return undefined;
+    };
   };
 
-  async #verify(
-    put: { key: string; claim: string; holders: string[] },
-    read: Read,
-    call: CallOptions,
-  ) {
-    const { key, claim, holders } = put;
-    const own = await read(key);
-    if (own && this.#storedClaims(own.value).has(claim)) return;
+  /** Undefined also if the written key stores the value already. */
+  async #holderOf({ key, claim, holders }: Claimed, read: ReadNow, call: CallOptions) {
+    const own = await read(key, call);
+    if (own && this.#storedClaims(own.value).has(claim)) return undefined;
     for (const holder of holders) {
-      const entry = await read(holder);
-      if (!entry || !(await this.#shownClaims(entry, call)).has(claim)) continue;
-      if (!(await this.#index.exists(call))) return this.#end();
-      const { prefix, fields } = this.#index.definition;
-      const detail = `${JSON.stringify(key)} would have the value that an older key shows in the unique index ${prefix} ${fields.join()}; change one of the two keys`;
-      const duplicate = { prefix, fields: [...fields], key, values: JSON.parse(claim), holder };
-      throw new KvError("duplicate", detail, { field: "value", duplicate });
+      const entry = await read(holder, call);
+      if (entry && (await this.#shownClaims(entry, call)).has(claim)) return holder;
     }
+    return undefined;
   }
 
   #storedClaims(value: Uint8Array): Set<string> {
@@ -185,4 +178,11 @@ class OlderHolders {
     }
     return new Set(claims.map((claim) => JSON.stringify(claim)));
   }
+}
+
+/** Messages end up in logs, so the message has neither the holder nor the values. */
+function duplicateOf({ key, claim }: Claimed, holder: string, { prefix, fields }: IndexDefinition) {
+  const detail = `${JSON.stringify(key)} would have the value that an older key shows in the unique index ${JSON.stringify(prefix)} ${fields.join()}; change one of the two keys`;
+  const duplicate = { prefix, fields: [...fields], key, values: JSON.parse(claim), holder };
+  return new KvError("duplicate", detail, { field: "value", outcome: "not_applied", duplicate });
 }

@@ -3,8 +3,6 @@
  * count such reads. They return the true time, because a program may keep it, as a generator of ordered ids does.
  */
 
-const clockNames = ["Date", "Temporal"];
-
 let reads = 0;
 
 const counting: ProxyHandler<DateConstructor> = {
@@ -30,15 +28,17 @@ function proxyOf(clock: DateConstructor): object {
 
 /** Calls `onRead` after `run` if that has read the time. */
 export function watchingClock<T>(run: () => T, onRead: () => void): T {
-  const clocks = clockNames
-    .filter((name) => name in globalThis)
-    .map((name) => [name, Reflect.get(globalThis, name) as DateConstructor] as const);
+  const places: [owner: object, name: string][] = [[globalThis, "Date"]];
+  if ("Temporal" in globalThis) places.push([globalThis, "Temporal"]);
+  // A function may compare the constructor of a date with `Date`.
+  if (Date.prototype.constructor === Date) places.push([Date.prototype, "constructor"]);
+  const clocks = places.map(([owner, name]) => ({ owner, name, clock: Reflect.get(owner, name) }));
   const before = reads;
-  for (const [name, clock] of clocks) Reflect.set(globalThis, name, proxyOf(clock));
+  for (const { owner, name, clock } of clocks) Reflect.set(owner, name, proxyOf(clock));
   try {
     return run();
   } finally {
-    for (const [name, clock] of clocks) Reflect.set(globalThis, name, clock);
+    for (const { owner, name, clock } of clocks) Reflect.set(owner, name, clock);
     if (reads > before) onRead();
   }
 }

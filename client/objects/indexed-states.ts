@@ -95,7 +95,6 @@ export class IndexedStates<S> {
   #forms(): OlderForms {
     const [{ kind }, { fields }] = [this.#reader, this.#definition];
     return {
-      code: kind,
       repair,
       known: async () => {
         const source = stateDefaults(kind);

@@ -48,6 +48,8 @@ interface Progress {
   readonly trackers: Set<unknown>;
   /** The revisions of the timed states, by key. */
   readonly timed: Map<string, number>;
+  /** The latest comparison of the timed states by each client. */
+  readonly repeats: Map<RequestPort, { readonly done: Promise<void>; hasBegun: boolean }>;
   /** The request in flight of each client. All its reads wait for that one. */
   readonly steps: Map<RequestPort, Promise<void>>;
 }
@@ -73,6 +75,7 @@ function progressOf({ port, kind, definition, revision }: Step, reply: Reply): P
       scans: 0,
       trackers: new Set(),
       timed: new Map(),
+      repeats: new Map(),
       steps: new Map(),
     });
   return byName.get(name) as Progress;
@@ -90,7 +93,7 @@ export const migrationCheck =
         const progress = progressOf(step, reply);
         // Only the first response tells the keyspace and the shards.
         const isEarly = tries === 0 && progress.timed.size > 0;
-        if (isEarly) await compareTimed(progress, step, options.signal);
+        if (isEarly) await unlessAborted(sharedRepeat(progress, step), options.signal);
         return (await covers(progress, step, options.signal)) && !isEarly;
       });
       try {
@@ -119,10 +122,24 @@ interface Step extends Migration {
   readonly revision: number;
 }
 
-async function compareTimed({ timed }: Progress, step: Step, signal: AbortSignal | undefined) {
+/** Reads share only a comparison that has not begun, because an earlier one may have seen an earlier time. */
+function sharedRepeat(progress: Progress, step: Step): Promise<void> {
+  const last = progress.repeats.get(step.port);
+  if (last?.hasBegun === false) return last.done;
+  const begin = (): Promise<void> => {
+    repeat.hasBegun = true;
+    return onBehalfOf(undefined, () => compareTimed(progress, step)).finally(() => {
+      if (progress.repeats.get(step.port) === repeat) progress.repeats.delete(step.port);
+    });
+  };
+  const repeat = { hasBegun: false, done: Promise.allSettled([last?.done]).then(begin) };
+  progress.repeats.set(step.port, repeat);
+  return repeat.done;
+}
+
+async function compareTimed({ timed }: Progress, step: Step): Promise<void> {
   const keys = [...timed.keys()];
-  const recency = { level: "local", minRevision: step.revision, signal } as const;
-  const entries = await step.port.keys.getMany(keys, recency);
+  const entries = await step.port.keys.getMany(keys, {});
   const checks = keys.map(async (key, at) => {
     const isTimed = entries[at] !== undefined && (await step.compare(entries[at]));
     // Another read may have met a later write of older code.

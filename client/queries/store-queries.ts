@@ -188,7 +188,7 @@ export class StoreQueries<Item> {
   /** The defaults, types and foldings that a query of these fields sends. Rejects if the nodes cannot follow a read. */
   async formsOf(fields: readonly string[], read: RecencyOptions): Promise<Defaults> {
     const forms = new Map(fields.map((field) => [field, this.#formOf(field, read)]));
-    await Promise.all(forms.values());
+    for (const form of await Promise.all(forms.values())) form.checkNull();
     return { ...this.defaults.of(fields), ...(await olderFormsOf(forms, [])) };
   }
 

@@ -4,6 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Client } from "../../../client/client.ts";
 import { indexPortOf } from "../../../client/indexes/field-index.ts";
+import { watchingClock } from "../../../client/objects/clock-reads.ts";
 import { object } from "../../../client/objects/object.ts";
 import type { Tx } from "../../../client/keys/tx.ts";
 import { simulate, type Lab, type SimulateOptions } from "../../../lab/simulate.ts";
@@ -237,6 +238,42 @@ story(
     assert.equal(paths, ["/v1/indexes/rows", "/v1/indexes/older-states"]);
   },
 );
+
+story(
+  "concurrent reads share the comparisons of a `migrate` that reads the clock",
+  async (kv, lab) => {
+    const timed = (state: object) => ({
+      ...migrate(state),
+      seenMs: Date.now(),
+    });
+    const index = kv.objects({ ...task, migrate: timed }).index(["status"]);
+    await putMany(kv, lab, 100, { owner: "ada" });
+    await index.create();
+    await index.count();
+    migrations = 0;
+    assert.equal(new Set(await lab.times(20, () => index.count())), new Set([100]));
+    assert.ok(migrations >= 100 && migrations <= 500, `${migrations} migrations`);
+  },
+);
+
+test("a watched function gets true dates, and the clocks return even if it throws", () => {
+  const [date, before] = [Date, Date.now()];
+  let reads = 0;
+  const made = watchingClock(
+    () => ({ now: new Date(), isOwn: new Date(0).constructor === Date }),
+    () => reads++,
+  );
+  assert.ok(made.isOwn && made.now instanceof Date && made.now.getTime() >= before);
+  assert.throws(
+    () =>
+      watchingClock(
+        () => JSON.parse("{"),
+        () => reads++,
+      ),
+    /JSON/,
+  );
+  assert.ok(Date === date && Date.prototype.constructor === date && reads === 1);
+});
 
 story("a `migrate` that converts a stored date does not read the clock", async (kv, lab) => {
   const converted = (state: { at: number; owner: string }) => ({

@@ -9,6 +9,7 @@ import { object } from "../../../client/objects/object.ts";
 import type { Self } from "../../../client/objects/kind.ts";
 import { simulate, type Lab, type SimulateOptions } from "../../../lab/simulate.ts";
 import { kvErrorOf } from "../../client/errors.ts";
+import { allOf } from "../../client/store.ts";
 
 const story = (
   name: string,
@@ -79,6 +80,7 @@ for (const [name, schema, fields, stored, written] of [
     { e: "1-2" },
     { e: "12" },
   ],
+  ["a fallback", z.object({ e: z.string().catch("a") }), ["e"], { e: 7 }, { e: "a" }],
   ["a coercion", z.object({ e: z.coerce.number() }), ["e"], { e: "5" }, { e: 5 }],
   [
     "the end of a long text",
@@ -185,12 +187,34 @@ story(
   },
 );
 
-story("a client reads the keys once for a function", async (kv) => {
-  const schema = z.object({ email: z.string().transform((it) => it.trim()) });
-  await deployed(kv, schema, { 1: ada });
-  const paths = watchReads(kv);
-  await kv.typed(json(schema), "user/").index(["email"], unique).create();
-  assert.equal(paths, ["/v1/indexes"]);
+story("each `create` finds the values that older code has written since", async (kv) => {
+  const users = await deployed(kv, User, { 1: { email: "Ada" } });
+  await kv.put("user/2", { email: "Eve" });
+  await users.index(["email"], unique).create();
+  for (const client of [kv, kv.keyspace("default")])
+    assert.is((await kvErrorOf(client.put("user/3", { email: "eve" }))).code, "duplicate");
+});
+
+story("a put that is not executed is no duplicate", async (kv) => {
+  const users = await deployed(kv, User, { 1: { email: "Ada" }, 2: { email: "bob" } });
+  const put = { op: "put", key: "3", value: ada } as const;
+  const other = { op: "put", key: "4", value: { email: "eve" } } as const;
+  const exists = { key: "2", exists: true };
+  const unmet = users.txn().when({ ...exists, not: true });
+  assert.is((await unmet.do(put).otherwise(other).commit()).succeeded, false);
+  assert.is((await users.txn().when(exists).otherwise(put).commit()).succeeded, true);
+  await users.txn().do(put, { op: "delete", key: "3" }).commit();
+  for (const condition of [{ ifMatch: 1 }, { ifNoneMatch: "*" }] as const)
+    assert.is((await kvErrorOf(users.put("2", ada, condition))).code, "condition_failed");
+  await kv.transact(
+    async (tx) => {
+      if (await tx.get(kv.typed(json<boolean>(), ""), "stop")) return;
+      await kv.keyspace("default").request({ method: "PUT", path: "/v1/kv/stop", body: "true" });
+      tx.put(users, "3", ada);
+    },
+    { onlyTx: true },
+  );
+  assert.equal(await allOf(users.keys()), ["1", "2", "4"]);
 });
 
 story("`create` works in the function of an update and of a transaction", async (kv) => {
