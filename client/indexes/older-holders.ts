@@ -101,7 +101,7 @@ class OlderHolders {
     let characters = 0;
     for await (const entry of entries) {
       const stored = found.#storedClaims(entry.value);
-      for (const claim of await found.#shownClaims(entry, call)) {
+      for (const claim of (await found.#shownClaims(entry, call)) ?? []) {
         if (stored.has(claim)) continue;
         const keys = found.#holders.get(claim) ?? [];
         found.#holders.set(claim, keys);
@@ -156,7 +156,9 @@ class OlderHolders {
     if (own && this.#storedClaims(own.value).has(claim)) return undefined;
     for (const holder of holders) {
       const entry = await read(holder, call);
-      if (entry && (await this.#shownClaims(entry, call)).has(claim)) return holder;
+      if (!entry) continue;
+      // A read that fails, as at a timeout, does not free the value.
+      if ((await this.#shownClaims(entry, call))?.has(claim) !== false) return holder;
     }
     return undefined;
   }
@@ -166,8 +168,9 @@ class OlderHolders {
     return this.#claims(() => json);
   }
 
-  async #shownClaims(entry: Entry, call: CallOptions): Promise<Set<string>> {
-    return this.#claims((await this.#index.forms.shown(entry, call)) ?? (() => null));
+  async #shownClaims(entry: Entry, call: CallOptions): Promise<Set<string> | null> {
+    const shown = await this.#index.forms.shown(entry, call);
+    return shown && this.#claims(shown);
   }
 
   #claims(jsonOf: JsonOfField): Set<string> {

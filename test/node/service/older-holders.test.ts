@@ -273,10 +273,13 @@ story("an object cannot take the value that `migrate` gives another object", asy
   const user = object("user", { email: "" }, methods, { version: 2, migrate });
   await kv.objects(old).index(["email"], unique).create();
   await kv.object(old, "1").set("Ada");
-  await kv.put("user/broken", { email: 7 });
+  await kv.put("user/broken", { email: 8 });
   await kv.objects(user).index(["email"], unique).create();
   const { code, duplicate } = await kvErrorOf(kv.object(user, "2").set("ada"));
   assert.equal([code, duplicate?.holder], ["duplicate", "user/1"]);
+  await kv.put("user/1", { email: 7 });
+  assert.is((await kvErrorOf(kv.object(user, "2").set("ada"))).code, "duplicate");
+  await kv.put("user/1", { email: "Ada" });
   await kv.object(user, "2").set("bob");
   await kv.object(user, "1").set("ada2");
   await kv.object(user, "2").set("ada");
