@@ -34,7 +34,7 @@ export type JsonOfField = (field: string) => unknown;
 export interface OlderForms {
   /** The call that stores the fields as they are read. */
   readonly repair: string;
-  /** What the nodes must know to find a key that stores a field otherwise than it is read. Rejects if they cannot. */
+  /** The defaults, types and foldings of the fields, for an audit. Rejects if the nodes cannot follow a read. */
   known(call: CallOptions): Promise<Defaults>;
   /** The fields as a write of the read value would store them. Null if the program cannot read or store the value. */
   shown(entry: Entry, call: CallOptions): Promise<JsonOfField | null> | JsonOfField | null;
