@@ -22,8 +22,10 @@ const bellOf = (kv: Client, id: string) => kv.remote<typeof bell>("bell", id);
 const allHaveRun = (kv: Client, withinMs: number): Promise<unknown> =>
   until("all alarms have run", withinMs, () => hasNoCalls(kv));
 
+/** If a kill has hit a running method, the verdict on that try stays for ten minutes (`guard/trials.ts`). It is no call. */
 async function hasNoCalls(kv: Client): Promise<boolean> {
-  for await (const _key of kv.keys({ prefix: callsPrefix("bell"), limit: 1 })) return false;
+  const prefix = callsPrefix("bell");
+  for await (const key of kv.keys({ prefix })) if (!key.startsWith(`${prefix}trial.`)) return false;
   return true;
 }
 
