@@ -50,7 +50,7 @@ export interface Topology {
 export interface Placement {
   /** It is the given object if nothing changes. */
   readonly catalog: Catalog;
-  /** The keyspaces with a shard for which too few nodes were found. Such a shard has those that were found. */
+  /** The keyspaces with a shard for which too few nodes were found. Such a shard keeps each old node that no other node replaces. */
   readonly lacking: readonly Keyspace[];
 }
 
@@ -122,6 +122,8 @@ interface DraftShard {
   readonly keyspace: Keyspace;
   readonly ofKeyspace: Tallies;
   readonly bytes: number;
+  /** The members that were wanted before. */
+  readonly old: readonly PlacementNode[];
   nodes: readonly PlacementNode[];
   leader: PlacementNode | undefined;
 }
@@ -198,10 +200,10 @@ class Draft {
       const owner = keyspaces.get(shard.keyspace);
       if (owner === undefined || shard.isDeleted || shard.clusterId !== clusterId) return [];
       const bytes = shardBytes?.get(shard.group) ?? 0;
-      const each: DraftShard = { shard, ...owner, bytes, nodes: [], leader: undefined };
-      const wanted = shard.wanted.flatMap((id) => nodes.find((node) => node.id === id) ?? []);
-      this.#setNodes(each, wanted);
-      if (wanted[0]?.id === shard.wanted[0]) this.#setLeader(each, wanted[0]);
+      const old = shard.wanted.flatMap((id) => nodes.find((node) => node.id === id) ?? []);
+      const each: DraftShard = { shard, ...owner, bytes, old, nodes: [], leader: undefined };
+      this.#setNodes(each, old);
+      if (old[0]?.id === shard.wanted[0]) this.#setLeader(each, old[0]);
       return [each];
     });
     this.#bytes = this.shards.reduce((sum, { bytes }) => sum + bytes, 0);
@@ -378,9 +380,13 @@ class Draft {
   result(shards: readonly DraftShard[]): Placement {
     const drafts = new Map(shards.map((each) => [each.shard, each]));
     const catalog = withEachShard(this.#catalog, (shard) => {
-      const { leader, nodes = [] } = drafts.get(shard) ?? {};
+      const each = drafts.get(shard);
       // A shard for which no node is left keeps those that have its data.
-      if (leader === undefined) return shard;
+      if (each?.leader === undefined) return shard;
+      const { leader, keyspace, old } = each;
+      // A replica on a drained node is better than a missing replica.
+      const count = Math.max(each.nodes.length, Math.min(old.length, keyspace.replicas));
+      const nodes = [...new Set([...each.nodes, ...old])].slice(0, count);
       const others = nodes.filter((node) => node !== leader).map(({ id }) => id);
       const wanted = [leader.id, ...others.sort((a, b) => a - b)];
       const isSame =

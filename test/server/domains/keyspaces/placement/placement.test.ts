@@ -271,4 +271,16 @@ test("a disk must hold all replicas that are still to arrive there, twice", () =
   assert.is(even.shards.filter(isOn(4)).length, 1);
 });
 
+test("a replica stays on a drained node until another node can take it", () => {
+  const before = withKeyspaces(1, nodesOf(3));
+  const drained = (count: number) => nodesOf(count, (id) => ({ isDrained: id > 1 && id < 4 }));
+  const idsIn = ({ shards }: Catalog) => shards[0]?.wanted.toSorted((a, b) => a - b);
+  const { catalog, lacking } = withReplicasBalanced(before, { clusterId, nodes: drained(3) });
+  assert.equal([idsIn(catalog), lacking.length], [[1, 2, 3], 1]);
+  assert.equal(idsIn(balanced(before, drained(4))), [1, 2, 4]);
+  assert.equal(idsIn(balanced(before, drained(5))), [1, 4, 5]);
+  // Node 3 has been removed.
+  assert.equal(idsIn(placed(before, drained(2)).catalog), [1, 2]);
+});
+
 test.run();
